@@ -36,7 +36,7 @@ serviceMonitor: # for the Prometheus Operator
 
 podDisruptionBudget: {} # empty: as many may be away as leave a majority, and at least one
 
-ingress:
+ingress: # needs config.users
   enabled: false
   ingressClassName: null
   hosts: []
@@ -66,7 +66,7 @@ persistence:
   accessModes: [ReadWriteOnce]
 
 service:
-  type: ClusterIP
+  type: ClusterIP # NodePort and LoadBalancer need config.users or config.tls.client.mutual
   port: null # 80, or 443 with config.tls.client
   clusterIP: null # not for read-only nodes, nor is the next
   nodePort: null
@@ -149,7 +149,7 @@ config:
       key: ""
       ca: "" # empty: the system's
       verifyServerName: null # a name in the certificate; needed, since nodes first meet by IP address
-      mutual: false
+      mutual: false # needs ca
       insecureSkipVerify: false
     client:
       enabled: false
@@ -157,7 +157,7 @@ config:
       cert: ""
       key: ""
       ca: ""
-      mutual: false # the kubelet has no certificate: give the probes an exec then, and httpGet: null
+      mutual: false # needs ca. The kubelet has no certificate, so give the probes an exec, and httpGet: null
 
   backup: # docs/reference/backup-config.md
     storage:
@@ -173,13 +173,12 @@ config:
       identity: "" # the text of the identity file, or
       secretName: "" # a Secret with the key identity.txt; restart the voters after changing its contents
       allowPlaintext: false # also restore unencrypted backups
-    # Set timestamp: true, or extra: {mode: incremental}.  Else each backup replaces the only one, also after a mistake.
     autoBackup:
       enabled: false
       interval: 1h
       vacuum: false
       noCompress: false
-      timestamp: false
+      timestamp: null # required, unless the mode is incremental. true keeps every backup; false only the last
       extra: {} # further keys of the file, such as mode: incremental
     autoRestore: # only a new cluster does; it has timestamp, mode and the store of autoBackup
       enabled: false

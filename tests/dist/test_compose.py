@@ -25,8 +25,8 @@ def project(directory, **env):
     return json.loads(done.stdout)
 
 
-def readme_steps():
-    section = Path(ROOT, "deploy/README.md").read_text().split("### Docker Compose")[1].split("###")[0]
+def readme_steps(heading):
+    section = Path(ROOT, "deploy/README.md").read_text().split(heading)[1].split("###")[0]
     return re.findall(r"```sh\n(.*?)\n```", section, re.S)
 
 
@@ -47,6 +47,8 @@ def start(host, name, service):
             env["DATA_DIR"] = "/var/lib/node/data"
         else:
             host.run(f"mkdir -p {volume['target']}")
+    for secret in service.get("secrets", []):
+        host.run(f"install -D -m 644 secrets/{secret['source']} /run/secrets/{secret['source']}")
     if "hostname" in service:
         host.run(f"hostname {service['hostname']}; sed -i '/ {host.name} /s/ {host.name} / /' /etc/hosts")
     entrypoint = service.get("entrypoint") or [Path(ROOT, "deploy/docker/docker-entrypoint.sh")]
@@ -98,7 +100,8 @@ def test_a_node_without_a_name_does_not_start(tmp_path):
 
 def test_the_application_survives_the_loss_of_its_host(hosts):
     client, *servers = hosts
-    prepare, copy, chown, up, status = readme_steps()
+    prepare, copy, chown, up, status = readme_steps("### Docker Compose")
+    client.run(readme_steps("## Containers")[1])
     write_env, up_node = prepare.splitlines()
     assert (up_node, up) == ("docker compose up -d node", "docker compose up -d")
     assert all(line in (COMPOSE / "application/compose.yaml").read_text() for line in (write_env, up_node, status))
@@ -109,8 +112,10 @@ def test_the_application_survives_the_loss_of_its_host(hosts):
         host.install_archive()
         host.run(f"cp -R {ROOT}/build/bundle/rqlite-run /opt; mkdir /var/lib/wiki; hostname > /var/lib/wiki/from-the-image")
         shutil.copy(COMPOSE / "application/compose.yaml", host.home)
+        shutil.copytree(client.home / "secrets", host.home / "secrets")
         host.run(write_env.replace("host1", host.name))
         resolved = project(host.home)
+        assert all(Path(secret["file"]) == host.home / "secrets" / name for name, secret in resolved["secrets"].items())
         assert resolved["volumes"]["data"]["name"] == "wiki_data"
         assert resolved["services"]["node"]["environment"]["NODE_ID"] == host.name
         containers.append(resolved["services"])
@@ -124,5 +129,6 @@ def test_the_application_survives_the_loss_of_its_host(hosts):
         as_user = ["setpriv", "--reuid=wiki", "--regid=wiki", "--clear-groups", *each["wiki"]["entrypoint"]]
         start(host, "wiki", each["wiki"] | {"entrypoint": as_user})
         wait_until(lambda: "owned by host1" in servers[0].run(f"{status} || true"), "the owner")
+    assert client.run("curl -s -w '%{http_code}' 'host1:4001/db/query?q=SELECT+1'") == "401"
     with client.keep_writing(key, *(f"http://{host.name}:8080" for host in servers)):
         servers[0].cut_power()

@@ -127,7 +127,10 @@ def backup_values(*values):
     return ",".join("config.backup." + v for v in values)
 
 
-WRITE_ONLY = ("autoBackup.enabled=true", "autoBackup.extra.no_read_back=true", "encryption.recipients={age1a}")
+BACKUP = ("autoBackup.enabled=true", "autoBackup.timestamp=false")
+MUTUAL = "config.tls.client.enabled=true,config.tls.client.secretName=s,config.tls.client.mutual=true"
+EXEC_PROBES = ",startupProbe.httpGet=null,readinessProbe.httpGet=null"
+WRITE_ONLY = (*BACKUP, "autoBackup.extra.no_read_back=true", "encryption.recipients={age1a}")
 
 
 @pytest.mark.exhaustive
@@ -138,20 +141,42 @@ WRITE_ONLY = ("autoBackup.enabled=true", "autoBackup.extra.no_read_back=true", "
     ("config.backup.storage.endPoint=x", "there is no config.backup.storage.endPoint"),
     ("config.backup.encryption.recipient=x", "there is no config.backup.encryption.recipient"),
     ("config.backup.encryption.identity=x,config.backup.encryption.secretName=s", "identity or secretName, not both"),
-    (backup_values("autoBackup.enabled=true", "encryption.secretName=s"), "needs recipients"),
-    (backup_values("autoBackup.enabled=true", "encryption.secretName=s", "encryption.recipients=age1a"), "must be a list"),
-    (backup_values("autoBackup.enabled=true", "encryption.recipients={age1a}"), "needs identity or secretName"),
+    (backup_values(*BACKUP, "encryption.secretName=s"), "needs recipients"),
+    (backup_values(*BACKUP, "encryption.secretName=s", "encryption.recipients=age1a"), "must be a list"),
+    (backup_values(*BACKUP, "encryption.recipients={age1a}"), "needs identity or secretName"),
     (backup_values(*WRITE_ONLY, "autoBackup.extra.mode=incremental"), "needs identity or secretName"),
     (backup_values(*WRITE_ONLY, "autoRestore.enabled=true"), "needs identity or secretName"),
     ("config.backups.autoBackup.enabled=true", "there is no config.backups"),
     ("replicaCount=3,useStaticPeers={7}", "names pod 7"),
     ("replicaCount=3,useStaticPeers={db-rqlite-2}", "names pod db-rqlite-2"),
     ("config.tls.client.enabled=true", "needs secretName, or cert and key"),
-    ("config.tls.client.enabled=true,config.tls.client.secretName=s,config.tls.client.mutual=true", "the kubelet cannot")])
+    ("config.tls.client.enable=true", "there is no config.tls.client.enable"),
+    ("config.tls.node.mutualTLS=true", "there is no config.tls.node.mutualTLS"),
+    ("config.tls.enabled=true", "there is no config.tls.enabled"),
+    (MUTUAL + EXEC_PROBES, "client.mutual needs ca"),
+    (MUTUAL.replace("client", "node") + ",config.tls.node.verifyServerName=n", "node.mutual needs ca"),
+    ("ingress.enabled=true", "needs config.users"),
+    ("service.type=LoadBalancer", "needs config.users"),
+    ("readonly.replicaCount=1,readonly.service.type=NodePort", "needs config.users"),
+    (MUTUAL + EXEC_PROBES + ",config.tls.client.ca=c,ingress.enabled=true", "needs config.users"),
+    ("config.users[0].username=app,config.users[0].password=", "app has no password"),
+    ("config.users[0].username=app,config.users[0].pasword=x", "app has no password"),
+    ("config.backup.autoBackup.enabled=true", "needs timestamp"),
+    ("config.backup.autoBackup.enabled=true,config.backup.autoBackup.extra.mode=full", "needs timestamp"),
+    (MUTUAL + ",config.tls.client.ca=c", "the kubelet cannot")])
 def test_the_chart_refuses_what_cannot_work(values, words):
     done = subprocess.run([manifests.helm(), "template", "db", manifests.CHART, "--set", values], capture_output=True, text=True,
                           check=False)
     assert done.returncode != 0 and words in done.stderr, done.stderr
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("values", [
+    "config.users[0].username=*,config.users[0].perms={all}", "config.users[0].username=a,config.users[0].password=0",
+    "extraArgs={-auth=/config/extra/users.json}", MUTUAL + EXEC_PROBES + ",config.tls.client.ca=c",
+    MUTUAL + EXEC_PROBES + ",extraArgs={-http-ca-cert,/config/client-tls/ca.crt}"])
+def test_the_chart_publishes_a_service_whose_access_is_set(values):
+    assert named(manifests.chart("--set", "service.type=LoadBalancer," + values), "Service", "db-rqlite")["spec"]["type"] == "LoadBalancer"
 
 
 def chart_file(name, values):
@@ -168,6 +193,12 @@ def test_the_chart_restores_the_kind_that_it_backs_up(values, kind):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.parametrize("choice,timestamp", [("timestamp=false", False), ("extra.timestamp=true", True), ("extra.mode=incremental", False)])
+def test_the_chart_backs_up_once_the_kind_is_chosen(choice, timestamp):
+    assert chart_file("backup.json", backup_values("autoBackup.enabled=true", "autoBackup." + choice))["timestamp"] is timestamp
+
+
+@pytest.mark.exhaustive
 def test_the_chart_keeps_its_released_restore_timeout_unless_it_is_null():
     assert "timeout" not in chart_file("restore.json", backup_values("autoRestore.enabled=true", "autoRestore.timeout=null"))
     assert chart_file("restore.json", backup_values("autoRestore.enabled=true"))["timeout"] == "5m"
@@ -176,7 +207,7 @@ def test_the_chart_keeps_its_released_restore_timeout_unless_it_is_null():
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("source,secret", [("identity=private", "db-rqlite"), ("secretName=keys", "keys")])
 def test_the_chart_gives_the_backup_keys_to_the_voters(source, secret):
-    values = ["autoBackup.enabled=true", "autoRestore.enabled=true", "encryption.recipients={age1a,age1b}", "encryption." + source]
+    values = [*BACKUP, "autoRestore.enabled=true", "encryption.recipients={age1a,age1b}", "encryption." + source]
     objects = manifests.chart("--set", "readonly.replicaCount=1", *(f"--set=config.backup.{v}" for v in values))
     files = {name: base64.b64decode(text) for name, text in named(objects, "Secret", "db-rqlite")["data"].items()}
     pod = named(objects, "StatefulSet", "db-rqlite")["spec"]["template"]["spec"]

@@ -39,9 +39,9 @@ config:
     - {username: you, password: secret, perms: [all]}
     - {username: "*", perms: [status]}
   tls:
-    node: {enabled: true, secretName: node-tls, verifyServerName: rqlite-svc-internal, mutual: true}
+    node: {enabled: true, secretName: node-tls, verifyServerName: rqlite-svc-internal, mutual: true, ca: authority}
     client: {enabled: true, secretName: client-tls}
   backup:
     storage: {accessKeyId: id, secretAccessKey: a$b, endpoint: "http://s3.example.com", forcePathStyle: true}
-    autoBackup: {enabled: true, interval: 5m}
+    autoBackup: {enabled: true, interval: 5m, timestamp: true}
     autoRestore: {enabled: true, continueOnFailure: true}
