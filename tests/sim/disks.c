@@ -219,6 +219,12 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     return false;
 }
 
+/* The WAL is in memory, so emptying it never helps. A full host still holds writes for one attempt. */
+enum space_wal space_wal_need(const struct space *s)
+{
+    return s->low && s->database.wal_bytes > 0 ? SPACE_WAL_SHORT : SPACE_WAL_AMPLE;
+}
+
 bool space_give(struct space *s)
 {
     (void)s;

@@ -225,11 +225,26 @@ static uint64_t space_left_to_file(struct space *s, uint64_t *all)
     return bytes;
 }
 
+static uint64_t space_above(uint64_t bytes, uint64_t least)
+{
+    return bytes > least ? bytes - least : 0;
+}
+
+/* A checkpoint needs space for the WAL's new pages before it frees any. Beside the data directory,
+ * the reserve holds that. */
+static uint64_t space_left_after_checkpoint(const struct space *s)
+{
+    uint64_t left = s->database.left, growth = s->database.wal_growth;
+
+    if (s->database.beside || left == UINT64_MAX) return left;
+    return MIN(left, space_above(s->database.path ? s->database.free : left, growth));
+}
+
 /* New rows take what is unused, but what they go through on their way there takes some of
  * what is left, too. */
 static bool space_database_is_below(const struct space *s)
 {
-    uint64_t left = s->database.left, least = s->database.least;
+    uint64_t left = space_left_after_checkpoint(s), least = s->database.least;
 
     return left != UINT64_MAX &&
            (left < least / 4 ||
@@ -271,6 +286,28 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     if (s->database.low || ms > SPACE_LOOK_MS) ms = SPACE_LOOK_MS;
     s->database.look_ms = now_ms + (ms < LOOK_LEAST_MS ? LOOK_LEAST_MS : ms);
     return s->database.low;
+}
+
+/* --- SQLite's WAL ---------------------------------------------------------------------- */
+
+enum space_wal space_wal_need(const struct space *s)
+{
+    enum { IDLE_PARTS = 16, LARGE_BYTES = 512 << 20 };
+    const uint64_t wal = s->database.wal_bytes, growth = s->database.wal_growth,
+                   least = s->database.least;
+    const bool beside = s->database.beside;
+    uint64_t free = s->database.path ? s->database.free : s->database.left;
+    uint64_t reserve = beside && atomic_load(&s->reserved) ? s->reserve : 0;
+    uint64_t aside = beside ? s->set_aside : growth;
+
+    if (wal == 0 || s->database.left == UINT64_MAX || growth > free + reserve)
+        return SPACE_WAL_AMPLE;
+    if (s->database.low || (beside && s->low))
+        return free + wal >= least + least / 4 + aside ? SPACE_WAL_SHORT : SPACE_WAL_IDLE;
+    if (wal >= least / 4 && wal / 2 > space_above(free, least + aside))
+        return SPACE_WAL_TIGHT;
+    if (wal >= LARGE_BYTES) return SPACE_WAL_LARGE;
+    return wal > free / IDLE_PARTS ? SPACE_WAL_IDLE : SPACE_WAL_AMPLE;
 }
 
 /* --- one entry ------------------------------------------------------------------------ */
@@ -326,11 +363,6 @@ uint32_t space_copies(uint64_t bytes)
     uint64_t pages = bytes / DB_PAGE;
 
     return pages > UINT32_MAX ? 0 : pages == 0 ? 1 : (uint32_t)pages;
-}
-
-static uint64_t space_above(uint64_t bytes, uint64_t least)
-{
-    return bytes > least ? bytes - least : 0;
 }
 
 /* A load may have to go through the WAL, into the place of the database. */

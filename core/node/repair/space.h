@@ -54,10 +54,11 @@ struct space {
         uint64_t mapped; /* db_bytes_mapped(); the owner sets it when look_ms is due */
         uint64_t
             spare; /* the part of that which it can grow into, if address space is short */
-        uint64_t left;  /* to take; UINT64_MAX: not known */
-        uint64_t least; /* less is low */
-        uint64_t free;  /* on its disk, however large a file may be */
-        bool beside;    /* it is on the disk of dir */
+        uint64_t wal_bytes, wal_growth; /* db_measure_wal(); set like mapped */
+        uint64_t left;                  /* to take; UINT64_MAX: not known */
+        uint64_t least;                 /* less is low */
+        uint64_t free;                  /* on its disk, however large a file may be */
+        bool beside;                    /* it is on the disk of dir */
         bool low;
     } database;
 };
@@ -77,6 +78,17 @@ bool space_low(struct space *s, uint64_t now_ms, bool *changed);
 
 /* The same of where the database is. */
 bool space_database_low(struct space *s, uint64_t now_ms, bool *changed);
+
+/* How urgently SQLite's WAL should be emptied, in ascending order. */
+enum space_wal {
+    SPACE_WAL_AMPLE, /* not at all, or its new pages would not fit into the main file */
+    SPACE_WAL_IDLE, /* once writes pause: it lowers the limits of large writes and loads */
+    SPACE_WAL_LARGE, /* readers have kept it growing */
+    SPACE_WAL_TIGHT, /* it has taken two thirds of the space that was left for writes */
+    SPACE_WAL_SHORT  /* space is low, and would not be without it */
+};
+/* Pure, as of the latest measurement. */
+enum space_wal space_wal_need(const struct space *s);
 
 /* In bytes, as of the latest look; UINT64_MAX: any number.  What one entry may change of a
  * database on disk, and the largest file that can be loaded. */

@@ -11,13 +11,22 @@ void auto_transfer_begin(struct auto_transfer *t, const char *id, uint64_t now_m
     if (member_transfer(t->member, id, now_ms) != ERR_OK) auto_transfer_end(t, false);
 }
 
-bool auto_transfer_hold(struct auto_transfer *t, struct request *write)
+void auto_transfer_enqueue(struct auto_transfer *t, struct request *write)
 {
-    if (!t->is_active) return false;
     write->next = NULL;
     *(t->newest ? &t->newest->next : &t->oldest) = write;
     t->newest = write;
-    return true;
+}
+
+bool auto_transfer_hold(struct auto_transfer *t, struct request *write)
+{
+    if (t->is_active) auto_transfer_enqueue(t, write);
+    return t->is_active;
+}
+
+void auto_transfer_release(struct auto_transfer *t)
+{
+    if (!t->is_active) auto_transfer_end(t, false);
 }
 
 void auto_transfer_end(struct auto_transfer *t, bool is_closing)

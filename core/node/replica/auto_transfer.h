@@ -4,7 +4,7 @@
  *
  * Held writes keep their order. They are submitted again if the node still leads, and otherwise
  * fail with ERR_NOT_LEADER, so that the router sends them to the new leader. The transfer's
- * timeout bounds their wait.
+ * timeout bounds their wait. Writes that wait for space (room.h) share the queue, for their order.
  *
  * Thread: node thread only.
  */
@@ -31,6 +31,10 @@ struct auto_transfer { /* the owner sets the first four members, which are borro
 void auto_transfer_begin(struct auto_transfer *t, const char *id, uint64_t now_ms);
 /* Takes the write if a transfer is active, and returns whether it did. */
 bool auto_transfer_hold(struct auto_transfer *t, struct request *write);
+/* Takes the write for another reason, until auto_transfer_release(). */
+void auto_transfer_enqueue(struct auto_transfer *t, struct request *write);
+/* Submits the writes again, unless a transfer is active. */
+void auto_transfer_release(struct auto_transfer *t);
 /* Releases the writes after any transfer, or fails them if the node is closing. */
 void auto_transfer_end(struct auto_transfer *t, bool is_closing);
 

@@ -68,6 +68,11 @@ enum err snapshots_new(struct snapshots **out, const struct snapshots_options *o
         free(s);
         return why_set(why, e, "cannot read the newest snapshot");
     }
+    if (!(s->wal_release = wal_release_new(s))) {
+        free(s);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    s->when.wal_ms = UINT64_MAX;
     snapshot_stats(o->store, &stats);
     s->when.peak_bytes = stats.bytes - stats.delta_bytes;
     snapshots_plan_check(s, snapshots_now_ms(s));
@@ -94,6 +99,7 @@ void snapshots_free(struct snapshots *s)
     snapshots_free_sending(s);
     snapshots_free_taking(s);
     snapshots_free_receiving(s);
+    wal_release_free(s->wal_release);
     pthread_mutex_destroy(&s->images.lock);
     free(s);
 }

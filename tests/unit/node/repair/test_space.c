@@ -162,6 +162,37 @@ static void an_entry_may_add_a_quarter_of_what_is_free(void **state)
     assert_int_equal(space_growth(0), 4 * MB / 4096);
 }
 
+static enum space_wal need_with(uint64_t free, uint64_t wal, uint64_t growth)
+{
+    struct space s = {.low = free < 48 * MB};
+
+    s.database.path = "db.sqlite";
+    s.database.beside = true;
+    s.database.least = 48 * MB;
+    s.database.free = s.database.left = free;
+    s.database.wal_bytes = wal;
+    s.database.wal_growth = growth;
+    return space_wal_need(&s);
+}
+
+static void the_wal_is_more_urgent_the_less_is_free(void **state)
+{
+    (void)state;
+    assert_int_equal(need_with(2000 * MB, 64 * MB, 0), SPACE_WAL_AMPLE);
+    assert_int_equal(need_with(500 * MB, 64 * MB, 0), SPACE_WAL_IDLE);
+    assert_int_equal(need_with(100000 * MB, 512 * MB, 0), SPACE_WAL_LARGE);
+    assert_int_equal(need_with(70 * MB, 64 * MB, 0), SPACE_WAL_TIGHT);
+    assert_int_equal(need_with(40 * MB, 64 * MB, 0), SPACE_WAL_SHORT);
+}
+
+static void a_wal_that_cannot_end_the_shortage_is_not_urgent(void **state)
+{
+    (void)state;
+    assert_int_equal(need_with(40 * MB, 19 * MB, 0), SPACE_WAL_IDLE);
+    assert_int_equal(need_with(40 * MB, 0, 0), SPACE_WAL_AMPLE);
+    assert_int_equal(need_with(40 * MB, 64 * MB, 41 * MB), SPACE_WAL_AMPLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +204,8 @@ int main(void)
         cmocka_unit_test(what_is_unused_inside_the_database_is_room),
         cmocka_unit_test(growth_beyond_the_margin_is_measured_at_once),
         cmocka_unit_test(an_entry_may_add_a_quarter_of_what_is_free),
+        cmocka_unit_test(the_wal_is_more_urgent_the_less_is_free),
+        cmocka_unit_test(a_wal_that_cannot_end_the_shortage_is_not_urgent),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
