@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -426,6 +427,40 @@ struct io *io_real(void)
     return &real;
 }
 
+enum err io_read_stored(struct io *io, struct io_file *f, uint64_t off, void *out,
+                        size_t len, size_t *got, struct why *why)
+{
+    enum { ATTEMPTS = 3 };
+    struct why cause = {0};
+    enum err e = ERR_IO;
+
+    for (int i = 0; i < ATTEMPTS && e == ERR_IO; i++)
+        e = io->ops->read(f, off, out, len, got, &cause);
+    return e ? why_set(why, e == ERR_IO ? ERR_CORRUPT : e, "%s", cause.text) : ERR_OK;
+}
+
+enum err io_read_remains(struct io *io, struct io_file *f, uint64_t off, void *out,
+                         size_t len, size_t *got, struct why *why)
+{
+    enum { BLOCK = 4096 };
+    uint64_t size = 0;
+
+    if (io->ops->read(f, off, out, len, got, NULL) == ERR_OK) return ERR_OK;
+    enum err e = io->ops->size(f, &size, why);
+
+    *got = size > off ? (size_t)MIN(len, size - off) : 0;
+    for (size_t at = 0, some; at < *got && (!e || e == ERR_CORRUPT); at += BLOCK) {
+        size_t n = MIN(*got - at, BLOCK);
+        enum err failure =
+            io_read_stored(io, f, off + at, (char *)out + at, n, &some, why);
+
+        if (!failure) continue;
+        memset((char *)out + at, 0, n);
+        e = failure;
+    }
+    return e;
+}
+
 bool io_lacks(struct io *io, const char *path, uint64_t least_bytes, struct why *why)
 {
     struct io_file *f = NULL;
@@ -487,8 +522,18 @@ enum err io_ask_room(const char *dir, uint64_t bytes, struct why *why)
                    left);
 }
 
+/* io_read_remains(), which reports lost blocks in *loss instead of failing. */
+static enum err io_read_source(struct io *io, struct io_file *in, uint64_t at, void *out,
+                               size_t len, size_t *got, struct why *loss, struct why *why)
+{
+    enum err e = io_read_remains(io, in, at, out, len, got, why);
+
+    if (e == ERR_CORRUPT) *loss = *why;
+    return e == ERR_CORRUPT ? ERR_OK : e;
+}
+
 static enum err io_copy_bytes(struct io *io, struct io_file *in, struct io_file *out,
-                              struct why *why)
+                              struct why *loss, struct why *why)
 {
     enum { PIECE = 1 << 20 };
     void *piece = malloc(PIECE);
@@ -497,7 +542,7 @@ static enum err io_copy_bytes(struct io *io, struct io_file *in, struct io_file 
         piece ? io->ops->truncate(out, 0, why) : why_set(why, ERR_NOMEM, "out of memory");
 
     for (uint64_t at = 0; !e && got == PIECE; at += got) {
-        e = io->ops->read(in, at, piece, PIECE, &got, why);
+        e = io_read_source(io, in, at, piece, PIECE, &got, loss, why);
         if (!e && got > 0) e = io->ops->write(out, at, piece, got, why);
     }
     free(piece);
@@ -506,7 +551,7 @@ static enum err io_copy_bytes(struct io *io, struct io_file *in, struct io_file 
 
 /* ERR_NOT_FOUND: there is nothing at path.  ERR_EXISTS: something else than in. */
 static enum err io_compare(struct io *io, struct io_file *in, const char *path,
-                           struct why *why)
+                           struct why *loss, struct why *why)
 {
     enum { PIECE = 16 << 10 };
     char ours[PIECE], theirs[PIECE];
@@ -515,7 +560,7 @@ static enum err io_compare(struct io *io, struct io_file *in, const char *path,
     enum err e = io->ops->open(io, &other, path, IO_READ, why);
 
     for (uint64_t at = 0; !e && got == PIECE; at += got) {
-        e = io->ops->read(in, at, ours, PIECE, &got, why);
+        e = io_read_source(io, in, at, ours, PIECE, &got, loss, why);
         if (!e) e = io->ops->read(other, at, theirs, PIECE, &len, why);
         if (!e && (len != got || memcmp(ours, theirs, got) != 0)) e = ERR_EXISTS;
     }
@@ -537,7 +582,7 @@ enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
     const struct io_ops *ops = io->ops;
     char from[PATH_MAX], part[PATH_MAX], first[PATH_MAX], to[PATH_MAX + 16];
     struct io_file *in = NULL, *out = NULL;
-    struct why local = {0};
+    struct why local = {0}, loss = {0};
     unsigned n = 0;
     enum err e;
 
@@ -548,16 +593,18 @@ enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
     if (e) return e;
     do {
         io_numbered(to, sizeof to, first, ++n);
-        e = io_compare(io, in, to, &local);
+        e = io_compare(io, in, to, &loss, &local);
     } while (e == ERR_EXISTS);
     if (e == ERR_NOT_FOUND) {
         e = ops->open(io, &out, part, IO_CREATE, &local);
-        if (!e) e = io_copy_bytes(io, in, out, &local);
+        if (!e) e = io_copy_bytes(io, in, out, &loss, &local);
         if (!e) e = ops->rename(io, part, to, &local);
     }
     ops->close(in);
     ops->close(out);
     if (e) (void)!ops->unlink(io, part, NULL);
+    if (!e) local = loss;
+    if (!e) e = loss.code;
     if (e && why) *why = local;
     return e;
 }

@@ -84,6 +84,16 @@ uint64_t io_last_sync_ns(void);
 /* The name of a new file or directory must be durable, too. */
 MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *why);
 
+/* Reads stored data that has a checksum. A read that fails repeatedly is ERR_CORRUPT, because a bad
+ * sector loses data just as a changed byte does. */
+MUST_USE enum err io_read_stored(struct io *io, struct io_file *f, uint64_t off,
+                                 void *out, size_t len, size_t *got, struct why *why);
+
+/* Reads what a failing disk still gives. ERR_CORRUPT: zeroes stand for the blocks that it does not, and
+ * *got counts them. */
+MUST_USE enum err io_read_remains(struct io *io, struct io_file *f, uint64_t off,
+                                  void *out, size_t len, size_t *got, struct why *why);
+
 /* Is there no such file, or a shorter one?  Then why says so.  What cannot be asked is not missed. */
 bool io_lacks(struct io *io, const char *path, uint64_t least_bytes, struct why *why);
 
@@ -91,7 +101,8 @@ bool io_lacks(struct io *io, const char *path, uint64_t least_bytes, struct why 
 void io_numbered(char *out, size_t size, const char *path, unsigned n);
 
 /* From one directory into another, which the caller syncs; whole or not at all.  A copy that is there
- * already stays.  If it has other bytes, the new one gets the next number. */
+ * already stays.  If it has other bytes, the new one gets the next number.
+ * ERR_CORRUPT: the copy was made as io_read_remains() reads. */
 MUST_USE enum err io_copy_file(struct io *io, const char *from_dir, const char *name,
                                const char *dir, struct why *why);
 

@@ -8,16 +8,21 @@
  * operations (of read, write, sync, space, open-read, open-write, rot; commas between),
  * an errno, part of a path; and perhaps a file: it fails only while that is there.  With
  * HANG instead of an errno the call does not return before the line says something else.
+ * The operation "flaky" fails every second read of a thread.
+ *
+ * BAD_SECTORS names a directory with a file for each inode that has some (bad_sectors.py).
  */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -96,10 +101,54 @@ static int fails_path(const char *operation, const char *path)
     return code != 0;
 }
 
+enum { SECTOR = 512 };
+
+struct bad_sector {
+    uint64_t at, len;
+    char bytes[SECTOR];
+};
+
+/* As on a disk, a sector is good again once it has been rewritten. */
+static int is_bad(int fd, const struct bad_sector *bad, uint64_t at, size_t len)
+{
+    char now[SECTOR];
+
+    return bad->at < at + len && at < bad->at + SECTOR &&
+           syscall(SYS_pread64, fd, now, bad->len, bad->at) == (long)bad->len &&
+           memcmp(now, bad->bytes, bad->len) == 0;
+}
+
+static int meets_bad_sector(int fd, off_t at, size_t len)
+{
+    const char *dir = getenv("BAD_SECTORS");
+    struct bad_sector bad;
+    char path[4096];
+    struct stat st;
+    int saved = errno, meets = 0;
+
+    if (!dir || fstat(fd, &st) != 0 || !S_ISREG(st.st_mode)) return 0;
+    if (at < 0) at = lseek(fd, 0, SEEK_CUR);
+    snprintf(path, sizeof path, "%s/%llu", dir, (unsigned long long)st.st_ino);
+    int list = (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC);
+
+    while (list >= 0 && !meets && syscall(SYS_read, list, &bad, sizeof bad) == sizeof bad)
+        meets = is_bad(fd, &bad, (uint64_t)at, len);
+    if (list >= 0) close(list);
+    errno = meets ? EIO : saved;
+    return meets;
+}
+
+static int flakes(int fd)
+{
+    static _Thread_local unsigned reads;
+
+    return fails("flaky", fd) && reads++ % 2 == 0;
+}
+
 #define WRITES(fd)                                                                       \
     if (fails("write", fd)) return -1
-#define READS(fd)                                                                        \
-    if (fails("read", fd)) return -1
+#define READS(fd, at, n)                                                                 \
+    if (fails("read", fd) || flakes(fd) || meets_bad_sector(fd, at, n)) return -1
 
 ssize_t write(int fd, const void *p, size_t n)
 {
@@ -136,7 +185,7 @@ ssize_t pwritev64(int fd, const struct iovec *v, int n, off_t at)
 ssize_t pread(int fd, void *p, size_t n, off_t at)
 {
     REAL(ssize_t, "pread", int, void *, size_t, off_t);
-    READS(fd);
+    READS(fd, at, n);
     ssize_t got = real(fd, p, n, at);
     int saved = errno;
     if (got >= 4096 && fails("rot", fd)) ((char *)p)[4095] ^= 1;
@@ -150,7 +199,7 @@ ssize_t pread64(int fd, void *p, size_t n, off_t at)
 ssize_t read(int fd, void *p, size_t n)
 {
     REAL(ssize_t, "read", int, void *, size_t);
-    READS(fd);
+    READS(fd, -1, n);
     return real(fd, p, n);
 }
 int fdatasync(int fd)

@@ -11,6 +11,7 @@
 #define CORE_START_RESTART_H
 
 #include "core/fsm/apply/applier.h"
+#include "core/fsm/apply/command.h"
 #include "core/node/startup/restart_plan.h"
 #include "core/raft/consensus/raft.h"
 #include "core/raft/snapshot/snapshot.h"
@@ -42,7 +43,9 @@ struct restarted { /* all owned by the caller, who may take them one by one */
     uint64_t
         lacks_applied;     /* the last entry that was applied here, if the log lacks it */
     uint64_t staged_index; /* of the log's last staged load; 0 = none */
-    bool lossy;            /* accept_loss: entries are lost that nobody will bring back */
+    struct command_staged staged; /* which that entry describes */
+    bool lacks_staged; /* the replay needs that load's file, which is not intact */
+    bool lossy;        /* accept_loss: entries are lost that nobody will bring back */
 };
 
 /* Damage costs nothing if the snapshot has what the log lacks, or if other voters have
@@ -80,7 +83,8 @@ bool restart_witness_file(const struct node_options *o, char *out, size_t size);
 MUST_USE enum err restart_keep_file(const char *path, struct logger *logger,
                                     const char *cause, struct why *why);
 
-/* The same if the log has lost entries that the file may have: once for each loss. */
+/* The same if the log has lost entries that the file may have, once for each loss, or if the file
+ * of a staged load is lost. */
 MUST_USE enum err restart_keep_lost(const struct restarted *r,
                                     const struct node_options *o, struct why *why);
 
@@ -101,6 +105,7 @@ struct restarted_database { /* both owned by the caller, also after an error */
 /*
  * A database that is the snapshot m (empty if its index is 0), before the first entry is
  * applied.  On disk a file that the store's marker vouches for is used as it is.
+ * No file is changed before all that replaces it has been read.
  * ERR_CORRUPT: the snapshot cannot be read.  With SPARE_OTHERS the database is empty
  * instead, out->lost says why, and the applier does not trust it.  With SPARE_NONE the file
  * is used rather than nothing, if SQLite finds no fault in it, and out->unchecked says so.

@@ -104,6 +104,10 @@ struct layer *layer_new(struct io *io, const char *dir, const char *id);
 struct layer *layer_ref(struct layer *l);
 void layer_unref(struct layer *l); /* closes its files with the last; NULL is allowed */
 
+/* io_read_stored() for any file of the store. The error names the runbook. */
+MUST_USE enum err layer_read_file(struct io *io, struct io_file *f, uint64_t at,
+                                  void *out, size_t len, size_t *got, struct why *why);
+
 /* Open the files and check their lengths, and a delta's index.  pages, n and sum are what
  * the manifest says.  least: pages that the base's file must have; just as many unless
  * folding. */

@@ -104,9 +104,12 @@ static enum err merge_run_read(const struct place *p, uint32_t first, uint32_t n
                                      : (uint64_t)p->pos * SNAPSHOT_PAGE;
     const uint32_t *sums = atomic_load_explicit(&l->sums, memory_order_acquire) + p->pos;
     size_t got;
-    enum err e = l->io->ops->read(l->file, at, out, (size_t)n * SNAPSHOT_PAGE, &got, why);
+    enum err e =
+        layer_read_file(l->io, l->file, at, out, (size_t)n * SNAPSHOT_PAGE, &got, why);
 
-    if (e) return err_wrap(why, e, "page %" PRIu32, first);
+    if (e)
+        return err_wrap(why, e, "%s/%s: page %" PRIu32 " or one after it", l->dir,
+                        l->name, first);
     for (uint32_t i = 0; i < n; i++)
         if (got < ((size_t)i + 1) * SNAPSHOT_PAGE ||
             crc32c(0, out + (size_t)i * SNAPSHOT_PAGE, SNAPSHOT_PAGE) != sums[i])

@@ -372,7 +372,7 @@ static enum err store_read_manifest(struct snapshot_store *s, uint8_t **out, siz
         *out = malloc(size > 0 ? (size_t)size : 1);
         if (*out == NULL) e = why_set(why, ERR_NOMEM, "out of memory");
     }
-    if (!e) e = s->io->ops->read(f, 0, *out, (size_t)size, len, why);
+    if (!e) e = layer_read_file(s->io, f, 0, *out, (size_t)size, len, why);
     s->io->ops->close(f);
     if (e) {
         free(*out);

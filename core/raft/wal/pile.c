@@ -119,8 +119,7 @@ static enum err pile_read_segment(struct io *io, const char *dir, const struct o
     *len = (size_t)segment_round_up(size < LONGEST ? size : LONGEST, READ_BYTES);
     *data = *len > 0 ? calloc(1, *len) : NULL;
     for (size_t at = 0; *data && at < *len; at += READ_BYTES)
-        if (io->ops->read(file, at, *data + at, READ_BYTES, &got, NULL))
-            memset(*data + at, 0, READ_BYTES);
+        (void)!io_read_remains(io, file, at, *data + at, READ_BYTES, &got, NULL);
     io->ops->close(file);
     return *data == NULL && *len > 0 ? ERR_NOMEM : ERR_OK;
 }

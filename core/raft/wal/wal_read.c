@@ -49,7 +49,11 @@ static enum err wal_window_fill(struct wal *w, uint64_t offset, size_t need,
         win->cap = cap;
     }
     win->at = offset;
-    return w->io->ops->read(win->file, offset, win->buf, win->cap, &win->len, why);
+    if (w->io->ops->read(win->file, offset, win->buf, win->cap, &win->len, NULL) ==
+        ERR_OK)
+        return ERR_OK;
+    /* A bad sector further on must not cost the entries before it. */
+    return w->io->ops->read(win->file, offset, win->buf, need, &win->len, why);
 }
 
 /* The record at offset of a segment; its payload lies in the window. */

@@ -64,7 +64,7 @@ def test_a3_what_a_snapshot_covers_is_not_needed_from_the_log(node, mode):
     path = damage_row(node, "row-0007")
     node.start()
     assert rows(node) == list(range(1, 31))
-    said = [line for line in node.log().splitlines() if path in line]
+    said = [line for line in node.log().splitlines() if path in line and line.startswith("[wal]")]
     assert len(said) == 1 and "no entry is lost" in said[0], said
     fill(node, 31, 31)
     node.restart()
@@ -214,6 +214,9 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
         kept += "-2"
     assert rows(recover_alone(node)) == list(range(1, row))
     assert "acknowledged may be among them. What is left of it is kept" in node.log()
+    if "Input/output error" in said:  # in test_bad_sectors.py: the copy has zeroes for that block
+        at = (before.index(b"ow-%04d" % row) - 1) // 4096 * 4096
+        before = before[:at] + bytes(4096) + before[at + 4096:]
     assert open(kept, "rb").read() == before
     fill(node, row, row + 1)
     node.restart()

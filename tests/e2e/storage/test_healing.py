@@ -184,7 +184,7 @@ def test_a2_a_damaged_snapshot_is_replaced_by_another_nodes(cluster, part):
     write(cluster, "INSERT INTO t(x) VALUES(10)")
     bad.start()
     # Checksums can be counted again, the rest comes from others.
-    bad.wait_log({"manifest": "snapshots-damaged", ".sums": "is not a file of checksums"}.get(
+    bad.wait_log({"manifest": "snapshots-damaged", ".sums": names[0]}.get(
         part, "cannot read its newest snapshot"))
     write(cluster, "INSERT INTO t(x) VALUES(11)")
     wait_healed(cluster, *cluster.nodes)

@@ -1,5 +1,6 @@
 """Disks that give back something else than was written: nobody is told it, nothing of it spreads, the node heals."""
 import os
+import re
 import shutil
 
 import pytest
@@ -9,6 +10,7 @@ from test_damage_stays_where_it_is import damage_row
 from test_disk_faults import disk, library  # pylint: disable=unused-import
 from test_healing import QUICK, begin, snapshot, store, wait_healed, write
 
+CAUSE = re.compile("does not match its checksum|Input/output error")  # test_bad_sectors.py has the latter
 BIG = ["CREATE TABLE big(id INTEGER PRIMARY KEY, x TEXT)",  # more than SQLite keeps in memory
        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i < 8000) "
        "INSERT INTO big SELECT i, printf('%03000d', i) FROM n"]
@@ -106,7 +108,7 @@ def test_a3_a_snapshot_that_rots_is_found_and_replaced_while_nobody_needs_it(nod
     rot(next(os.path.join(folder, name) for name in before if name.endswith(".sqlite")))
     assert ".sqlite: page" in node.wait_log("the disk has damaged")
     wait_until(lambda: not before & {n for n in os.listdir(folder) if n.endswith(".sqlite")}, "another snapshot")
-    assert "does not match its checksum" in checked(node)["found"]
+    assert CAUSE.search(checked(node)["found"])
     for part in "sums", "manifest":
         rounds, found = checked(node)["rounds"], node.log().count("the disk has damaged")
         path = next(os.path.join(folder, name) for name in os.listdir(folder) if part in name)
@@ -218,7 +220,7 @@ def test_e7_a_log_is_not_applied_from_its_beginning_with_other_settings(node):
     for _ in range(2):
         node.launch()
         assert node.wait_end() == 1
-        assert "does not match its checksum" in node.log()
+        assert CAUSE.search(node.log())
     rot(path, 20)  # everything is where it was
     node.start()
     assert node.query("SELECT i FROM c") == [[7]]
