@@ -279,7 +279,7 @@ paths:
     get:
       operationId: changes
       summary: Stream row changes
-      x-permissions: [query]
+      x-permissions: [query, changes]
       responses:
         '200':
           description: One event per log entry.

@@ -37,6 +37,7 @@ struct events_ops {
     void (*beat)(struct events *e, struct buf *out);
     /* The last call, and never from within another. */
     void (*end)(struct events *e);
+    uint32_t needs; /* the stream ends when its user loses one of these permissions */
 };
 
 struct events { /* in the exchange's arena; events.c's but for x */

@@ -553,7 +553,8 @@ struct rqlite_change {
 };
 
 /*
- * Start a call that follows what changes, in the order of the log; it needs the permission `query`.
+ * Start a call that follows what changes, in the order of the log; it needs the permissions
+ * `query` and `changes`.
  * When its node fails, stops or is cut off it goes on at the next one that the client knows, just
  * behind what was taken: nothing is missing, nothing comes twice.  So name several nodes.  It
  * never says RQLITE_DONE, and is ended with rqlite_free().  error and the code are as for
