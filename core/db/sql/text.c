@@ -598,6 +598,11 @@ bool sql_blank(const char *sql, const char *end)
     return p >= end || *p == '\0';
 }
 
+bool sql_has_no_statement(const char *sql, const char *end)
+{
+    return sql >= end || sql_blank(text_skip_noise(sql, end), end);
+}
+
 bool sql_cut(const char *sql, size_t len)
 {
     const char *nul = memchr(sql, '\0', len), *end = sql + len;

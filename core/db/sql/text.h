@@ -68,6 +68,8 @@ const char *sql_behind_space(const char *sql, const char *end);
 bool sql_marked(const char *sql, const char *end);
 /* Skips white space, comments and semicolons. */
 const char *sql_skip_noise(const char *sql, const char *end);
+/* Whether the text has only white space, comments and semicolons. */
+bool sql_has_no_statement(const char *sql, const char *end);
 /* The next one of *sql, which then is behind it; white space and comments are none.
  * False: there is no more. */
 bool sql_token(const char **sql, const char *end, struct db_token *t);
