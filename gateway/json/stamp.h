@@ -15,7 +15,8 @@ enum { STAMP_MAX = 48 };
  * 0..9999. */
 size_t stamp_of_int(char out[STAMP_MAX], int64_t v);
 
-/* The length; what is no time stamp gives year 1. */
+/* The length; 0 if the text is no time stamp. An empty text gives year 1, because pyrqlite
+ * parses every value of such a column. */
 size_t stamp_of_text(char out[STAMP_MAX], const char *s, size_t n);
 
 #endif
