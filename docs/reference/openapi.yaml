@@ -806,12 +806,12 @@ components:
       name: nofk
       in: query
       description: Disable foreign keys for this request.
-      schema: {$ref: '#/components/schemas/Flag'}
+      schema: {type: boolean}
     noleader:
       name: noleader
       in: query
       description: Do not require a leader.
-      schema: {$ref: '#/components/schemas/Flag'}
+      schema: {type: boolean}
     nonvoters:
       name: nonvoters
       in: query
@@ -851,7 +851,7 @@ components:
       name: queue
       in: query
       description: Respond before the write is durable.
-      schema: {$ref: '#/components/schemas/Flag'}
+      schema: {type: boolean}
     raft_index:
       name: raft_index
       in: query

@@ -4,11 +4,11 @@
  * [http-api#statements].
  *
  * Why this is no library's: the API promises an answer by the first fault in reading
- * order, ignores what follows the closing bracket, keeps number literals for its error
- * texts, and turns invalid UTF-8 and lone surrogates into U+FFFD.  jansson does none of
- * that, and building its tree first would cost more than all the rest of a request.  So:
- * one pass over the bytes, straight into the messages.  The grammar has three levels at
- * most and refuses anything deeper, so there is no recursion.
+ * order, keeps number literals for its error texts, and turns escapes of lone surrogates
+ * into U+FFFD.  jansson does none of that, and building its tree first would cost more
+ * than all the rest of a request.  So: one pass over the bytes, straight into the
+ * messages.  The grammar has three levels at most and refuses anything deeper, so there
+ * is no recursion.
  *
  * In place: texts are decoded where they stand, so the body's bytes are overwritten, and
  * the messages point into them.  They live as long as body and arena both do.  Pure

@@ -3,8 +3,9 @@
  * params: the query string of a request [http-api#parameters], decoded and checked once,
  * before anything else is looked at.
  *
- * A flag is on when its name is there at all; the first of several values counts; unknown
- * names are ignored.  Pure: texts are in the request's arena.
+ * A flag is on when its name is there at all, but a boolean that is false counts as absent.
+ * The first of several values counts; unknown names are ignored.  Pure: texts are in the
+ * request's arena.
  */
 #ifndef GATEWAY_JSON_PARAMS_H
 #define GATEWAY_JSON_PARAMS_H
