@@ -40,7 +40,7 @@ MUST_USE enum err json_read_statements(struct json_statements *out, char *body,
 bool json_body_is_null(const void *body, size_t len);
 
 /* One statement without parameters: the SQL of a text/plain body or of q.  sql is
- * borrowed and ends with a NUL. */
+ * borrowed and ends with a NUL.  ERR_INVALID: it is not UTF-8.  ERR_NOMEM. */
 MUST_USE enum err json_statement_of_text(struct json_statements *out, char *sql,
                                          size_t len, struct arena *a, struct why *why);
 

@@ -131,7 +131,7 @@ void api_query(struct http_exchange *x, const struct params *p)
 
         if (q.n > 0 && json_statement_of_text(&statements, (char *)(uintptr_t)q.s, q.n,
                                               &x->arena, &why)) {
-            http_respond_text(x, 500, why.text);
+            http_respond_text(x, why.code == ERR_INVALID ? 400 : 500, why.text);
             return;
         }
     } else {

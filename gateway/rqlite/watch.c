@@ -2,6 +2,7 @@
 /* GET /db/watch [live-queries]: the results that live.c has of a query, as events.  Each
  * leaves in pieces, and the next is asked for only when the last of them has been taken. */
 #include "core/db/feed/feed.h"
+#include "core/db/sql/encoding.h"
 #include "core/db/sql/text.h"
 #include "gateway/rqlite/api.h"
 #include "gateway/rqlite/sse.h"
@@ -108,6 +109,10 @@ void api_watch(struct http_exchange *x, const struct params *p)
 
     if (refusal) {
         http_respond_text(x, 400, refusal);
+        return;
+    }
+    if (encoding_check(key.sql.s, key.sql.n, &why)) {
+        http_respond_text(x, 400, why.text);
         return;
     }
     if (!events_admit(x)) return;
