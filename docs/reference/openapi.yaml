@@ -22,6 +22,7 @@ paths:
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/text_strings'}
     - {$ref: '#/components/parameters/blob_array'}
     - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
@@ -75,6 +76,7 @@ paths:
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/text_strings'}
     - {$ref: '#/components/parameters/blob_array'}
     - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
@@ -129,6 +131,7 @@ paths:
     - {$ref: '#/components/parameters/db_timeout'}
     - {$ref: '#/components/parameters/associative'}
     - {$ref: '#/components/parameters/exact'}
+    - {$ref: '#/components/parameters/text_strings'}
     - {$ref: '#/components/parameters/blob_array'}
     - {$ref: '#/components/parameters/errors'}
     - {$ref: '#/components/parameters/raft_index'}
@@ -907,6 +910,11 @@ components:
       in: query
       description: Comma-separated table names.
       schema: {type: string}
+    text_strings:
+      name: text_strings
+      in: query
+      description: Bind every string as text, even one like x'0102'.
+      schema: {type: boolean}
     timeout:
       name: timeout
       in: query

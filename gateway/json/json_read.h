@@ -31,10 +31,14 @@ struct json_statements {
     size_t n_parameters; /* of all statements */
 };
 
+/* What a parameter such as "x'0102'" is. */
+enum json_strings { JSON_HEX_BLOBS, JSON_TEXT_STRINGS };
+
 /* ERR_INVALID with the answer's text, or ERR_NOMEM.  An empty array is no error here:
  * received is 0. */
 MUST_USE enum err json_read_statements(struct json_statements *out, char *body,
-                                       size_t len, struct arena *a, struct why *why);
+                                       size_t len, enum json_strings strings,
+                                       struct arena *a, struct why *why);
 
 /* Whether the body is the literal null, with optional white space. */
 bool json_body_is_null(const void *body, size_t len);

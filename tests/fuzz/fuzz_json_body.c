@@ -49,7 +49,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     arena_init(&a, 0);
     if (size > 0) memcpy(body, data, size);
-    if (json_read_statements(&s, body, size, &a, &why) == ERR_OK) {
+    if (json_read_statements(&s, body, size, JSON_HEX_BLOBS, &a, &why) == ERR_OK) {
         CHECK(s.n <= s.received);
         for (size_t i = 0; i < s.n; i++) check_statement(s.list[i]);
         message.statements = s.list;

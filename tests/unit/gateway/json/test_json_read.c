@@ -55,7 +55,7 @@ static const char *read_n(const char *body, size_t len)
     arena_init(&a, 0);
     buf_init(&out, 0);
     memcpy(copy, body, len);
-    e = json_read_statements(&s, copy, len, &a, &why);
+    e = json_read_statements(&s, copy, len, JSON_HEX_BLOBS, &a, &why);
     if (e) {
         assert_int_equal(e, ERR_INVALID);
         buf_printf(&out, "!%s", why.text);
@@ -389,7 +389,7 @@ static void running_out_of_memory_is_told(void **state)
 
         memcpy(body, text, sizeof text);
         arena_init(&a, limit);
-        e = json_read_statements(&s, body, sizeof text - 1, &a, &why);
+        e = json_read_statements(&s, body, sizeof text - 1, JSON_HEX_BLOBS, &a, &why);
         ended = e == ERR_OK;
         if (!ended) assert_int_equal(e, ERR_NOMEM);
         arena_fini(&a);
