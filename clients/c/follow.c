@@ -14,7 +14,7 @@
 
 struct follow {
     enum rqlite_from from; /* RQLITE_FROM_INDEX once RQLITE_CHANGES_READY was given */
-    uint64_t since;
+    uint64_t since, cluster_id;
     uint64_t within, given; /* so many of this entry were; 0: of none */
     bool ready;
     int64_t timeout_ms;
@@ -50,6 +50,7 @@ static void follow_on_message(struct net_request *r, const ProtobufCMessage *mes
     if (m->floor) return; /* the status follows */
     net_request_no_deadline(r);
     net_request_pause(r);
+    if (m->cluster_id) f->cluster_id = m->cluster_id;
     f->messages++;
     f->message = m;
     f->at = 0;
@@ -99,13 +100,14 @@ bool follow_attempt(struct follow *f, struct net_request_options *o)
     static const struct net_request_events events = {.on_message = follow_on_message,
                                                      .on_done = follow_on_done};
     Rqlite__ChangesRequest m = RQLITE__CHANGES_REQUEST__INIT;
-    uint8_t packed[32];
+    uint8_t packed[48];
 
     if (f->from == RQLITE_FROM_SNAPSHOT) m.from = RQLITE__CHANGES_REQUEST__FROM__SNAPSHOT;
     if (f->from == RQLITE_FROM_INDEX) {
         m.from = RQLITE__CHANGES_REQUEST__FROM__SINCE;
         m.since = f->within ? f->within - 1 : f->since;
         m.skip = f->given;
+        m.cluster_id = f->cluster_id;
     }
     f->messages = 0;
     f->announced = false;
@@ -265,6 +267,11 @@ unsigned rqlite_change_pragmas(const struct rqlite_call *call)
     return call && call->follow ? call->follow->pragmas : 0;
 }
 
+uint64_t rqlite_change_cluster(const struct rqlite_call *call)
+{
+    return call && call->follow ? call->follow->cluster_id : 0;
+}
+
 /* --- the beginning -------------------------------------------------------------------- */
 
 static const char *follow_fault(const struct rqlite_changes_request *r)
@@ -280,6 +287,13 @@ static const char *follow_fault(const struct rqlite_changes_request *r)
 enum rqlite_code rqlite_follow(struct rqlite_call **out, struct rqlite *db,
                                const struct rqlite_changes_request *request,
                                struct rqlite_error *error)
+{
+    return rqlite_follow_cluster(out, db, request, 0, error);
+}
+
+enum rqlite_code rqlite_follow_cluster(struct rqlite_call **out, struct rqlite *db,
+                                       const struct rqlite_changes_request *request,
+                                       uint64_t cluster_id, struct rqlite_error *error)
 {
     Rqlite__ChangesRequest m = RQLITE__CHANGES_REQUEST__INIT;
     const char *fault = follow_fault(request);
@@ -300,6 +314,7 @@ enum rqlite_code rqlite_follow(struct rqlite_call **out, struct rqlite *db,
     }
     f->from = request->from;
     f->since = request->since;
+    f->cluster_id = cluster_id;
     f->timeout_ms = request->timeout_ms;
     arena_init(&f->change, 0);
     buf_init(&f->bytes, 0);

@@ -30,10 +30,11 @@ type Change struct {
 
 // ChangeOptions selects changes. The zero value means all rows, from now on.
 type ChangeOptions struct {
-	Since    *uint64 // start after this position
-	Snapshot bool    // first return the existing rows, as inserts
-	Tables   []string
-	DDL      bool // include schema changes
+	Since     *uint64 // start after this position
+	Snapshot  bool    // first return the existing rows, as inserts
+	Tables    []string
+	DDL       bool   // include schema changes
+	ClusterID uint64 // saved with Since; another cluster fails with ErrPositionUnavailable
 }
 
 // A ChangeStream resumes on another node without gaps or duplicates. It is not
@@ -55,7 +56,7 @@ type ChangeStream struct {
 // Changes subscribes to committed changes, on a connection outside db's pool.
 // The caller must close the stream.
 func Changes(ctx context.Context, db *sql.DB, options ChangeOptions) (*ChangeStream, error) {
-	s := &ChangeStream{request: &pb.ChangesRequest{Tables: options.Tables, Ddl: options.DDL}}
+	s := &ChangeStream{request: &pb.ChangesRequest{Tables: options.Tables, Ddl: options.DDL, ClusterId: options.ClusterID}}
 	switch {
 	case options.Snapshot && options.Since != nil:
 		return nil, errors.New("rqlited: Since and Snapshot cannot be combined")
@@ -107,6 +108,12 @@ func (s *ChangeStream) Position() (position uint64, ok bool) {
 		return s.request.GetSince(), !s.inSnapshot
 	}
 	return s.position, !s.inSnapshot
+}
+
+// ClusterID returns the cluster that Position belongs to, for use as
+// ChangeOptions.ClusterID. A restored cluster has another ID, and reuses positions.
+func (s *ChangeStream) ClusterID() uint64 {
+	return s.request.ClusterId
 }
 
 // Close ends the subscription.
@@ -167,6 +174,9 @@ func (s *ChangeStream) read() error {
 
 func (s *ChangeStream) accept(message *pb.ChangesResponse) {
 	s.pending, s.inSnapshot = message.Changes, message.Snapshot
+	if message.ClusterId != 0 {
+		s.request.ClusterId = message.ClusterId
+	}
 	if s.inSnapshot {
 		return
 	}

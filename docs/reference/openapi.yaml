@@ -277,6 +277,7 @@ paths:
     - {$ref: '#/components/parameters/tables'}
     - {$ref: '#/components/parameters/snapshot'}
     - {$ref: '#/components/parameters/ddl'}
+    - {$ref: '#/components/parameters/full_id'}
     - {$ref: '#/components/parameters/exact'}
     - {$ref: '#/components/parameters/blob_array'}
     get:
@@ -788,6 +789,11 @@ components:
       in: query
       description: Also bound the age of unapplied writes.
       schema: {$ref: '#/components/schemas/Flag'}
+    full_id:
+      name: full_id
+      in: query
+      description: Add the cluster's identity to each event's id.
+      schema: {type: boolean}
     key:
       name: key
       in: query
@@ -888,8 +894,8 @@ components:
     since:
       name: since
       in: query
-      description: Start after this log index.
-      schema: {type: integer, format: int64}
+      description: Start after this event or log index.
+      schema: {type: string}
     snapshot:
       name: snapshot
       in: query
@@ -974,7 +980,7 @@ components:
       name: Last-Event-ID
       in: header
       description: Resume after this event.
-      schema: {type: integer, format: int64}
+      schema: {type: string}
   requestBodies:
     Member:
       required: true

@@ -133,8 +133,8 @@ static bool events_is_allowed(struct events *e)
     const char *user, *password;
 
     auth_credentials(e->x, &user, &password);
-    if (auth_still_may(e->x->thread->gateway->options.auth, user, password,
-                       e->ops->needs, &e->users))
+    if (auth_still_may(e->x->thread->gateway->options.auth, user, password, e->ops->needs,
+                       &e->users))
         return true;
     events_fail(e, ERR_UNAUTHORIZED, AUTH_NO_MORE);
     return false;

@@ -563,6 +563,14 @@ struct rqlite_change {
 RQLITE_API enum rqlite_code rqlite_follow(struct rqlite_call **out, struct rqlite *db,
                                           const struct rqlite_changes_request *request,
                                           struct rqlite_error *error);
+/* The same, for a `since` that was saved with its rqlite_change_cluster(). A restored cluster
+ * reuses indexes, and refuses those of another. 0: not checked. */
+RQLITE_API enum rqlite_code
+rqlite_follow_cluster(struct rqlite_call **out, struct rqlite *db,
+                      const struct rqlite_changes_request *request, uint64_t cluster_id,
+                      struct rqlite_error *error);
+/* After RQLITE_CHANGES_READY: the cluster that the indexes belong to, or 0 if it is unknown. */
+RQLITE_API uint64_t rqlite_change_cluster(const struct rqlite_call *call);
 
 /*
  * As rqlite_next() and rqlite_try_next(), for these calls; each kind refuses the other's with
@@ -571,7 +579,7 @@ RQLITE_API enum rqlite_code rqlite_follow(struct rqlite_call **out, struct rqlit
  *     RQLITE_TOO_OLD       no node that answers has the changes any more; the text says from where
  *                          on one does.  Begin with RQLITE_FROM_SNAPSHOT
  *     RQLITE_UNSUPPORTED   they all keep none, or are of an older version
- *     RQLITE_INVALID       the cluster has not come to since: it is of another
+ *     RQLITE_INVALID       the position belongs to another cluster
  */
 RQLITE_API enum rqlite_code rqlite_next_change(struct rqlite_call *call,
                                                struct rqlite_change *change);

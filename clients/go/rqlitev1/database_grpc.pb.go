@@ -46,8 +46,9 @@ type DatabaseClient interface {
 	Execute(ctx context.Context, in *Request, opts ...grpc.CallOption) (Database_ExecuteClient, error)
 	// Runs read-only statements. Needs the permission "query".
 	Query(ctx context.Context, in *Request, opts ...grpc.CallOption) (Database_QueryClient, error)
-	// Streams committed changes until cancelled. Needs the permission "query".
-	// Fails with OUT_OF_RANGE if the node does not have the requested position.
+	// Streams committed changes until cancelled. Needs the permissions "query"
+	// and "changes". Fails with OUT_OF_RANGE if the node does not have the
+	// requested position.
 	Changes(ctx context.Context, in *ChangesRequest, opts ...grpc.CallOption) (Database_ChangesClient, error)
 	// Streams a consistent copy, which is complete only if the status is OK.
 	// Needs the permission "backup".
@@ -310,8 +311,9 @@ type DatabaseServer interface {
 	Execute(*Request, Database_ExecuteServer) error
 	// Runs read-only statements. Needs the permission "query".
 	Query(*Request, Database_QueryServer) error
-	// Streams committed changes until cancelled. Needs the permission "query".
-	// Fails with OUT_OF_RANGE if the node does not have the requested position.
+	// Streams committed changes until cancelled. Needs the permissions "query"
+	// and "changes". Fails with OUT_OF_RANGE if the node does not have the
+	// requested position.
 	Changes(*ChangesRequest, Database_ChangesServer) error
 	// Streams a consistent copy, which is complete only if the status is OK.
 	// Needs the permission "backup".

@@ -39,12 +39,13 @@ class BaseChangeStream:
     #: Every change up to here has been returned: pass it as `since` to resume. None during a snapshot.
     position: int | None
 
-    def __init__(self, transport: Transport, since: int | None, snapshot: bool, tables: Sequence[str], ddl: bool) -> None:
+    def __init__(self, transport: Transport, since: int | None, cluster_id: int, snapshot: bool, tables: Sequence[str],
+                 ddl: bool) -> None:
         if snapshot and since is not None:
             raise sqlite3.ProgrammingError("since and snapshot cannot be combined")
         self.position = since
         self._transport = transport
-        self._request = pb.ChangesRequest(since=since, ddl=ddl,
+        self._request = pb.ChangesRequest(since=since, cluster_id=cluster_id, ddl=ddl,
                                           tables=[tables] if isinstance(tables, str) else tables)
         if snapshot:
             self._request.snapshot = True
@@ -53,6 +54,11 @@ class BaseChangeStream:
         self._in_snapshot = False
         self._partial = 0  # changes received beyond the request's position
         self._skip = 0  # how many of those the current call has yet to repeat
+
+    @property
+    def cluster_id(self) -> int:
+        """The cluster that `position` belongs to. Pass both to resume, so that a restored cluster refuses the position."""
+        return self._request.cluster_id
 
     async def _read(self) -> pb.ChangesResponse:
         self._transport.check_fork()
@@ -84,6 +90,7 @@ class BaseChangeStream:
         self._skip -= len(message.changes) - len(fresh)
         self._pending.extend(fresh)
         self._in_snapshot = message.snapshot
+        self._request.cluster_id = message.cluster_id or self._request.cluster_id
         if not message.snapshot:
             if message.position > self._request.since:
                 self._partial = 0

@@ -118,11 +118,11 @@ class Connection(BaseConnection, _Resource):
         """Await work(connection) in a transaction and commit, retrying after a conflict."""
         return await self._transact(lambda: work(self), attempts)
 
-    def changes(self, *, since: int | None = None, snapshot: bool = False, tables: Sequence[str] = (),
+    def changes(self, *, since: int | None = None, cluster_id: int = 0, snapshot: bool = False, tables: Sequence[str] = (),
                 ddl: bool = False) -> _Opening[ChangeStream]:
         """Subscribe to committed changes. Use it with `await` or `async with`."""
         async def subscribe() -> ChangeStream:
-            stream = ChangeStream(self._subscription_transport(), since, snapshot, tables, ddl)
+            stream = ChangeStream(self._subscription_transport(), since, cluster_id, snapshot, tables, ddl)
             await stream._receive()
             return stream
         return _Opening(subscribe())

@@ -348,26 +348,30 @@ class Error(_message.Message):
     def __init__(self, sqlite_code: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
 
 class ChangesRequest(_message.Message):
-    __slots__ = ("since", "snapshot", "tables", "ddl")
+    __slots__ = ("since", "snapshot", "tables", "ddl", "cluster_id")
     SINCE_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     TABLES_FIELD_NUMBER: _ClassVar[int]
     DDL_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     since: int
     snapshot: bool
     tables: _containers.RepeatedScalarFieldContainer[str]
     ddl: bool
-    def __init__(self, since: _Optional[int] = ..., snapshot: bool = ..., tables: _Optional[_Iterable[str]] = ..., ddl: bool = ...) -> None: ...
+    cluster_id: int
+    def __init__(self, since: _Optional[int] = ..., snapshot: bool = ..., tables: _Optional[_Iterable[str]] = ..., ddl: bool = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class ChangesResponse(_message.Message):
-    __slots__ = ("changes", "position", "snapshot")
+    __slots__ = ("changes", "position", "snapshot", "cluster_id")
     CHANGES_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     changes: _containers.RepeatedCompositeFieldContainer[Change]
     position: int
     snapshot: bool
-    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: bool = ...) -> None: ...
+    cluster_id: int
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: bool = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
     __slots__ = ("op", "table", "new_row_id", "old_row_id", "columns", "before", "after", "sql", "position", "time_ms", "legacy_alter_table", "foreign_keys")

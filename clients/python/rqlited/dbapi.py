@@ -110,10 +110,10 @@ class Connection(BaseConnection):
         self._run(self._transact(attempt, attempts))
         return results[0]
 
-    def changes(self, *, since: int | None = None, snapshot: bool = False, tables: Sequence[str] = (),
+    def changes(self, *, since: int | None = None, cluster_id: int = 0, snapshot: bool = False, tables: Sequence[str] = (),
                 ddl: bool = False) -> ChangeStream:
         """Subscribe to committed changes: from now, after a position, or beginning with the existing rows."""
-        stream = ChangeStream(self._subscription_transport(), since, snapshot, tables, ddl)
+        stream = ChangeStream(self._subscription_transport(), since, cluster_id, snapshot, tables, ddl)
         run_blocking(stream._receive())
         return stream
 

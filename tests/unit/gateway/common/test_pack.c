@@ -34,7 +34,8 @@ static void packs_body(const char *text, size_t len)
     struct why why;
 
     arena_init(&a, 0);
-    if (json_read_statements(&s, arena_strndup(&a, text, len), len, JSON_HEX_BLOBS, &a, &why))
+    if (json_read_statements(&s, arena_strndup(&a, text, len), len, JSON_HEX_BLOBS, &a,
+                             &why))
         fail_msg("%s", why.text);
     m.statements = s.list;
     m.n_statements = s.n;
