@@ -11,6 +11,7 @@
 #include "core/base/reclaim.h"
 #include "core/base/text.h"
 #include "core/db/sql/dump_order.h"
+#include "core/db/sql/encoding.h"
 #include "core/db/sql/script.h"
 #include "core/db/sql/text.h"
 
@@ -181,6 +182,7 @@ enum err load_text_read(struct load_text **out, const struct load_input *in,
                        "this is no SQL text: byte %zu is NUL; text must be in UTF-8, or "
                        "in UTF-16 with its byte-order mark",
                        (size_t)(nul - t->data) + 1);
+    if (encoding_check(t->data, t->len, why)) return why->code;
     t->len = sql_undo_windows(t->data, t->len);
     return load_text_apply_options(out, options, in->scratch_dir, why);
 }
