@@ -224,7 +224,9 @@ def test_changes_start_from_a_snapshot_or_position(db, node):
         node.execute("UPDATE t SET v = 2")
         node.execute("DELETE FROM t")
         assert next(stream).op == "update"
-    resumed = db.changes(since=stream.position, tables=["t"])
+    with pytest.raises(rqlited.PositionUnavailable, match="another cluster"):
+        db.changes(since=stream.position, cluster_id=stream.cluster_id ^ 1)
+    resumed = db.changes(since=stream.position, cluster_id=stream.cluster_id, tables=["t"])
     change = next(resumed)
     assert (change.op, change.before, change.after) == ("delete", {"id": 1, "v": 2}, None)
     with ThreadPoolExecutor() as pool:

@@ -176,7 +176,7 @@ def test_permissions_over_tls(node, directory):
         assert writer.execute("CREATE TABLE t AS SELECT 1", idempotency_key="k").codes == [0]
     assert writer.execute("SELECT * FROM t").rows == writer.execute("SELECT * FROM t", begin=True).rows == []
     assert reader.query("SELECT * FROM t").rows == [[1]]
-    for call in (lambda: reader.execute("DROP TABLE t"), lambda: writer.query("SELECT 1"), lambda: next(writer.changes()),
+    for call in (lambda: reader.execute("DROP TABLE t"), lambda: writer.query("SELECT 1"), lambda: next(reader.changes()),
                  reader.backup, lambda: writer.load(b"DROP TABLE t;")):
         assert failure(call) == ("PERMISSION_DENIED", "REJECTED")
     for method in ("Nodes", "Status", "Remove", "StepDown"):

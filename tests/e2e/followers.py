@@ -66,7 +66,8 @@ class Stream:
             if not line.endswith(b"\n"):
                 return None
             if line == b"\n":
-                return Message(fields.get("event"), int(fields["id"]) if "id" in fields else None,
+                position = fields.get("id")  # stays a text if it names a cluster
+                return Message(fields.get("event"), position if position is None or "-" in position else int(position),
                                json.loads(fields["data"]) if "data" in fields else None, fields.get(""))
             name, _, value = line[:-1].decode("utf-8").partition(": ")
             assert name in ("", "event", "id", "data") and name not in fields, line[:200]

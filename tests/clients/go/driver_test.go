@@ -172,7 +172,9 @@ func TestChangesStartFromSnapshotOrPosition(t *testing.T) {
 	db.MustExec("DELETE FROM t")
 	equal(t, must(stream.Next()).Op, "update")
 	position, _ := stream.Position()
-	stream = must(rqlited.Changes(ctx, db.DB, rqlited.ChangeOptions{Since: &position}))
+	other := rqlited.ChangeOptions{Since: &position, ClusterID: stream.ClusterID() ^ 1}
+	is(t, errorOf(rqlited.Changes(ctx, db.DB, other)), rqlited.ErrPositionUnavailable)
+	stream = must(rqlited.Changes(ctx, db.DB, rqlited.ChangeOptions{Since: &position, ClusterID: stream.ClusterID()}))
 	equal(t, must(stream.Next()).Before["v"], "b")
 	stream.Close()
 	is(t, errorOf(stream.Next()), context.Canceled)

@@ -85,22 +85,14 @@ def test_queued_writes_check_their_bodies(ready):
     assert ready.post("/db/execute?queue", ["PRAGMA wal_checkpoint"]).json == {"results": [], "error": "disallowed pragma"}
 
 
-def test_json_after_the_list_is_ignored(ready):
-    assert ready.post("/db/query", '["SELECT 1"]garbage').results[0]["values"] == [[1]]
-
-
 def test_invalid_utf8_and_nul_in_strings(ready):
-    body = b'[["INSERT INTO foo(id, name) VALUES(2, ?)", "a\xff\xc3(\xed\xa0\x80z"], ["INSERT INTO foo(id, name) VALUES(3, ?)", "x\\u0000y"]]'
-    assert "error" not in ready.post("/db/execute", body).text
-    raw = ready.post("/db/query", ["SELECT name FROM foo WHERE id = 2"]).body
-    raw.decode("utf-8")  # what we send is always valid
-    assert ready.one("SELECT name FROM foo WHERE id = 2") == "a\ufffd\ufffd(\ufffd\ufffd\ufffdz"
+    ready.execute(["INSERT INTO foo(id, name) VALUES(3, ?)", "x\0y"])
     assert ready.query("SELECT name, length(CAST(name AS BLOB)) FROM foo WHERE id = 3") == [["x\0y", 3]]
     # bytes that SQL makes are escaped on the way out
     assert b'\\ufffd' in ready.post("/db/query", ["SELECT CAST(x'ff41' AS TEXT)"]).body
     # SQL ends at a NUL; as text it is SQLite's to judge
     assert ready.post("/db/query", b'["SELECT 1\\u0000garbage"]').results[0]["values"] == [[1]]
-    assert "error" in ready.post("/db/query", b'["SELECT \xff"]').results[0]
+    assert ready.post("/db/query", b'["SELECT \xff"]').status == 400
 
 
 def test_hostile_sql(ready):

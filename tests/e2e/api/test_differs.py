@@ -1,6 +1,7 @@
 """Where ours deliberately answers differently from the reference, every scenario named in
 golden-differs.txt among them: what we mean to answer."""
 import json
+import math
 import os
 import re
 import socket
@@ -27,6 +28,76 @@ def test_every_scenario_that_differs_is_tested_here():
         names = [line.split()[0] for line in f if line.strip() and not line.startswith("#")]
     for name in names:
         assert "test_" + name.replace("/", "_") in globals(), name
+
+
+# --- [http-api#statements]: results that rqlite hides or replaces -----------------------------------
+
+
+def masked(results):
+    return [{"error": "<text>"} if "error" in result else result for result in results]
+
+
+def replay(node, name, *steps):
+    """Yields our results and rqlite's for these steps of a scenario. All other steps must match the recording."""
+    node.start()
+    with open(os.path.join(ROOT, "tests", "golden", "cases", name + ".json"), encoding="utf-8") as f:
+        scenario = json.load(f)
+    for number, step in enumerate(scenario["steps"], 1):
+        response, recorded = node.ask(step["method"], step["path"], step.get("body", step.get("body_text"))), step["expect"]
+        assert response.status == recorded["status"], number
+        if number in steps:
+            yield masked(response.results), masked(recorded["json"]["results"])
+        elif response.status == 200:
+            assert masked(response.results) == masked(recorded["json"]["results"]), number
+
+
+def changed_values(node, name, *steps):
+    """Our values that differ from rqlite's, in results that are otherwise the same."""
+    changed = []
+    for ours, recorded in replay(node, name, *steps):
+        for a, b in zip(ours, recorded, strict=True):
+            assert {**a, "values": None} == {**b, "values": None}
+            changed += [x for rows in zip(a["values"], b["values"], strict=True) for x, y in zip(*rows, strict=True) if x != y]
+    return changed
+
+
+def test_execute_several_statements_in_string(node):
+    assert list(replay(node, "execute/several_statements_in_string", 3)) == [([{"last_insert_id": 4, "rows_affected": 1}], [{}])]
+
+
+def test_query_multi_statement_string(node):
+    assert list(replay(node, "query/multi_statement_string", 5)) == [([{"columns": ["1"], "types": ["integer"], "values": [[1]]}], [{}])]
+
+
+def test_params_wrong_count(node):
+    unbound, bound, rows = (ours[0] for ours, _ in replay(node, "params/wrong_count", 7, 8, 9))
+    assert "error" in unbound and bound["last_insert_id"] == 1 and rows["values"] == [[1, 2]]
+
+
+def test_request_parameters(node):
+    (ours, recorded), = replay(node, "request/parameters", 3)
+    assert ours == [*recorded[:2], {"error": "<text>"}]
+
+
+def test_types_blobs(node):
+    assert changed_values(node, "types/blobs", 2, 3) == [[222, 173, 190, 239]] * 2
+
+
+def test_params_byte_arrays(node):
+    assert changed_values(node, "params/byte_arrays", 1) == [[1, 2, 255, 0]]
+
+
+def test_params_hex_strings_become_blobs(node):
+    assert changed_values(node, "params/hex_strings_become_blobs", 1) == [[222, 173, 190, 239]] * 2 + [[0, 255]]
+
+
+def test_types_booleans(node):
+    assert changed_values(node, "types/booleans", 2) == [True]
+
+
+def test_types_dates_that_are_none(node):
+    assert changed_values(node, "types/dates_that_are_none", 2) == [
+        "not a date", "today", "2021-13-45", "2021-02-30", "12:30:00", "2021/03/04", "2021-3-4"]
 
 
 # --- [sql]: statements are not rewritten -------------------------------------------------
@@ -231,9 +302,9 @@ def test_no_value_makes_a_write_look_failed(ready):
     insert = "INSERT INTO visits(at, r) VALUES(%d, 9e999) RETURNING at, r" % late
     for path in ("/db/execute", "/db/execute?transaction", "/db/request"):
         answer = ready.post(path, ["INSERT INTO visits(at) VALUES(1)", insert])
-        assert answer.status == 200 and answer.results[1]["values"] == [[late, None]], answer.text
+        assert answer.status == 200 and answer.results[1]["values"] == [[late, math.inf]], answer.text
     answer = ready.post("/db/request", ["UPDATE visits SET at=at+1 WHERE at>1 RETURNING at", "SELECT -9e999"])
-    assert [r["values"] for r in answer.results] == [[[late + 1]] * 3, [[None]]]
+    assert [r["values"] for r in answer.results] == [[[late + 1]] * 3, [[-math.inf]]]
     assert ready.query("SELECT at FROM visits WHERE id>4") == [["1970-01-01T00:00:01Z"], [late + 1]]
 
 

@@ -131,7 +131,8 @@ def test_rows_of_triggers_keys_replace_and_create_as(node):
     assert briefly(told(node, "INSERT INTO p VALUES(1)")) == [("INSERT", "p", 1), ("INSERT", "c", 1)]
     assert briefly(told(node, "REPLACE INTO p VALUES(1)")) == [("DELETE", "p", 1), ("DELETE", "c", 1), ("INSERT", "p", 1), ("INSERT", "c", 1)]
     assert briefly(told(node, ["CREATE TABLE a AS SELECT k + ? AS k FROM p", 4])) == [("INSERT", "a", 5)]
-    assert briefly(told(node, "INSERT INTO l VALUES(1); ALTER TABLE l ADD z", "INSERT INTO l VALUES(2, 3)", "DROP TABLE p", query="ddl")) == [
+    assert briefly(told(node, "INSERT INTO l VALUES(1); ALTER TABLE l ADD z", "INSERT INTO l VALUES(2, 3)",
+                        "PRAGMA foreign_keys=ON; DROP TABLE p", query="ddl")) == [
         ("INSERT", "l", 1), ("DDL", "ALTER TABLE l ADD z"), ("INSERT", "l", 2, 3), ("DELETE", "p", 1), ("DELETE", "c", 1), ("DDL", "DROP TABLE p")]
     assert {e["table"] for e in told(node, "CREATE VIRTUAL TABLE f USING fts5(x)", "INSERT INTO f VALUES('a')")} == {
         "f_config", "f_content", "f_data", "f_docsize", "f_idx"}
@@ -273,15 +274,13 @@ def test_what_a_loaded_file_has_behind_a_statement_of_its_schema_is_not_told(nod
         assert [e["sql"] for e in s.next().data["events"]] == made
 
 
-def test_it_needs_the_permission_query(node, directory):
-    with open(os.path.join(directory, "users"), "w", encoding="ascii") as f:
-        json.dump([{"username": p, "password": "x", "perms": [p]} for p in ("all", "query", "execute", "backup")], f)
+def test_it_needs_the_permissions_query_and_changes(node, directory):
     node.login = "all:x"
-    node.start("-auth", f.name)
-    for node.login, status in ((None, 401), ("query:y", 401), ("execute:x", 401), ("backup:x", 401), ("query:x", 200)):
+    node.start("-auth", set_users(directory, both="query changes", **{p: p for p in ("all", "query", "changes", "execute", "backup")}))
+    for node.login in None, "both:y", "execute:x", "backup:x", "query:x", "changes:x", "both:x":
         for query in ("", "snapshot=1"):
             with Stream(node, query) as s:
-                assert s.status == status, (node.login, query)
+                assert s.status == (200 if node.login == "both:x" else 401), (node.login, query)
 
 
 def test_what_is_rolled_back_again_and_again_is_not_written_each_time(node):
@@ -299,30 +298,52 @@ def test_what_is_rolled_back_again_and_again_is_not_written_each_time(node):
 def set_users(directory, **perms):
     path = os.path.join(directory, "users")
     with open(path + ".new", "w", encoding="ascii") as f:
-        json.dump([{"username": name, "password": p.partition(":")[2] or "x", "perms": [p.partition(":")[0]]} for name, p in perms.items()], f)
+        json.dump([{"username": name, "password": p.partition(":")[2] or "x", "perms": p.partition(":")[0].split()} for name, p in perms.items()], f)
     os.replace(f.name, path)
     return path
 
 
 def test_a_stream_ends_when_its_user_may_not_begin_one(node, directory):
     node.login = "root:x"
-    node.start("-auth", set_users(directory, root="all", gone="query", lowered="query", changed="query")).execute("CREATE TABLE t(a)")
+    users = dict.fromkeys(("gone", "lowered", "changed", "reader"), "query changes")
+    node.start("-auth", set_users(directory, root="all", **users)).execute("CREATE TABLE t(a)")
     streams = {(user, path): Stream(node, "q=SELECT+*+FROM+t", {"Authorization": basic(user + ":x")}, path=path)
-               for user in ("root", "gone", "lowered", "changed") for path in ("/db/changes", "/db/watch")}
+               for user in ("root", *users) for path in ("/db/changes", "/db/watch")}
     node.execute("INSERT INTO t VALUES('known')")
     for s in streams.values():
         next(m for m in s if "known" in str(m.data))
-    set_users(directory, new="query", lowered="execute", changed="query:y", root="all")
+    set_users(directory, new="query", lowered="changes", changed="query changes:y", reader="query", root="all")
     node.wait_log("credentials read again")
     node.execute("INSERT INTO t VALUES('secret')")
-    for (user, _), s in streams.items():
+    for (user, path), s in streams.items():
         with s:
-            assert "secret" in str(s.next().data) if user == "root" else [m.data for m in s] == [{"error": "unauthorized: the users have changed"}]
+            stays = user == "root" or (user, path) == ("reader", "/db/watch")
+            assert "secret" in str(s.next().data) if stays else [m.data for m in s] == [{"error": "unauthorized: the users have changed"}]
+
+
+def test_a_restored_cluster_refuses_the_id_of_another(node, make_node):
+    node.start().execute("CREATE TABLE t(a)")
+    backup = node.get("/db/backup").body
+    index = write(node, "INSERT INTO t VALUES('before')")
+    with Stream(node, f"since={index - 1}&full_id") as s:
+        position = s.next().id
+    assert position.startswith(f"{index}-")
+    later = write(node.restart(), "INSERT INTO t VALUES('later')")
+    with Stream(node, headers={"Last-Event-ID": position}) as s:
+        assert s.next().id == position.replace(str(index), str(later), 1)
+    restored = make_node().start()
+    assert restored.post("/db/load", backup).status == 200
+    wait_until(lambda: write(restored, "INSERT INTO t VALUES('after')") > index, "the new log to pass that index")
+    for query, headers in (f"since={position}", None), ("snapshot", {"Last-Event-ID": position}):
+        with Stream(restored, query, headers) as s:
+            assert s.status == 409 and "another cluster" in s.text
+    for malformed in f"{index}-", position + "0", position[:-1], position.removeprefix(str(index)):
+        assert restored.get("/db/changes?since=" + malformed).status == 400
 
 
 def test_one_user_does_not_get_all_streams(node, directory):
     node.login = "root:x"
-    node.start("-auth", set_users(directory, root="all", greedy="query"), "-http-max-requests", "16")
+    node.start("-auth", set_users(directory, root="all", greedy="query changes"), "-http-max-requests", "16")
     streams = [Stream(node, headers={"Authorization": basic("greedy:x")}) for _ in range(8)] + [Stream(node)]
     assert [s.status for s in streams] == [200] * 6 + [503] * 2 + [200]
 

@@ -377,7 +377,7 @@ def test_what_is_not_utf8_is_refused(server, tmp_path):
 INSERT INTO t VALUES('ü');
 /* für */ INSERT INTO t VALUES('one');
 INSERT INTO t VALUES('two');""".encode("latin-1"))
-    refused = ("ERR! not run, as it is not UTF-8: INSERT INTO t VALUES(' ...: convert it with iconv, or load the file with "
+    refused = ("ERR! not run, as it is not UTF-8: INSERT INTO t VALUES(' ...: convert it with iconv; load a dump of sqlite3 with "
                ".restore, which keeps its bytes\n")
     refused_all = refused + "ERR! not run, nor what follows it, as it may need what failed: /* f\n"
     assert commands(server, f".read {tmp_path}/a.sql") == refused_all
@@ -397,6 +397,8 @@ INSERT INTO t VALUES('two');""".encode("latin-1"))
             f"ERR! nothing was imported: line {3 if name == 'c' else 1} is not UTF-8: convert the file with iconv first\n")
     assert server.query("SELECT name FROM sqlite_master") == [["t"]]
 
+    assert "not UTF-8: byte 6, in line 1, is 0xf6" in commands(server, f".restore {tmp_path}/a.sql")
+    (tmp_path / "a.sql").write_bytes(b"PRAGMA foreign_keys=OFF;\n" + (tmp_path / "a.sql").read_bytes())
     assert "successfully" in commands(server, f".restore {tmp_path}/a.sql")
     assert server.query("SELECT hex(a) FROM t WHERE rowid = 1") == [["FC"]]
 

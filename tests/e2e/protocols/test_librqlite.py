@@ -505,10 +505,22 @@ def test_following_finds_the_node_that_has_the_changes(cluster, follow):
     cluster.kill()
 
 
+def test_following_does_not_resume_on_a_new_cluster(node, follow):
+    node.start().execute("CREATE TABLE t(a)")
+    take = follow([node], "now")
+    take(1)
+    node.kill()
+    shutil.rmtree(node.data)
+    node.start().execute("CREATE TABLE t(a)")
+    for _ in range(5):
+        node.execute("INSERT INTO t VALUES(1)")
+    assert "belongs to another cluster" in take(1)[0]
+
+
 def test_following_says_why_it_cannot(node, follow, tmp_path):
-    users = [{"username": perm, "password": perm, "perms": [perm]} for perm in ("all", "query", "execute")]
+    users = [{"username": perm, "password": perm, "perms": [perm]} for perm in ("all", "query")]
     (tmp_path / "users.json").write_text(json.dumps(users))
     node.login = "all:all"
     node.start("-auth", str(tmp_path / "users.json"), "-changes-max-size", "0")
-    assert follow([node], "now")(1) == follow([node], "now", RQLITE_USER="execute")(1) == ["end unauthorized: unauthorized"]
-    assert follow([node], "now", RQLITE_USER="query")(1)[0].startswith("end not supported by the server: this node keeps no")
+    assert follow([node], "now")(1) == follow([node], "now", RQLITE_USER="query")(1) == ["end unauthorized: unauthorized"]
+    assert follow([node], "now", RQLITE_USER="all")(1)[0].startswith("end not supported by the server: this node keeps no")

@@ -102,8 +102,9 @@ static void named_entries_match_any_prefix(void **state)
         ASK(f, "SELECT :a x, $b y, @c z", NAMED("a", 1), NAMED("b", 2), NAMED("c", 3)),
         "(x, y, z) [1, 2, 3]");
     assert_text(ASK(f, "SELECT :a, :b", NAMED("a", 1), NAMED("c", 3)),
-                "(:a, :b) [1, null]");
-    assert_text(ASK(f, "SELECT :a", NAMED("A", 1)), "(:a) [null]");
+                "read error: no value for the parameter :b");
+    assert_text(ASK(f, "SELECT :a", NAMED("A", 1)),
+                "read error: no value for the parameter :a");
     assert_text(ASK(f, "SELECT :a, @a, $a", NAMED("a", 1)),
                 "read error: not enough args to execute query: want 3 got 1");
     assert_text(ASK(f, "SELECT :a, @a, $a", NAMED("a", 1), NAMED("x", 1), NAMED("y", 1)),
@@ -120,9 +121,10 @@ static void a_cached_statement_keeps_nothing_of_the_last_values(void **state)
     struct fixture *f = *state;
     assert_text(ASK(f, "SELECT :a, :b", NAMED("a", 1), NAMED("b", 2)), "(:a, :b) [1, 2]");
     assert_text(ASK(f, "SELECT :a, :b", NAMED("a", 1), NAMED("c", 2)),
-                "(:a, :b) [1, null]");
+                "read error: no value for the parameter :b");
     execute(f, "CREATE TABLE t(a)", NULL);
     assert_text(TELL(f, "INSERT INTO t VALUES(?)", INT(5)), "id=1 n=1");
+    f->ctx.rules = DB_RULES_ALL_BOUND - 1;
     assert_text(execute(f, "INSERT INTO t VALUES(?)", NULL), "id=2 n=1");
     assert_text(query(f, "SELECT a FROM t", NULL), "(a) [5] [null]");
 }
@@ -152,6 +154,9 @@ static void too_few_entries_are_an_error(void **state)
                 "read error: not enough args to execute query: want 1 got 0");
     assert_text(TELL(f, "INSERT INTO t VALUES(?,?)", INT(1)),
                 "error: not enough args to execute query: want 2 got 1");
+    assert_text(execute(f, "INSERT INTO t VALUES(?,?)", NULL),
+                "error: not enough args to execute query: want 2 got 0");
+    f->ctx.rules = DB_RULES_ALL_BOUND - 1;
     assert_text(execute(f, "INSERT INTO t VALUES(?,?)", NULL), "id=1 n=1");
     struct db_stmt s = {.sql = "INSERT INTO t VALUES(?,?)", .sql_len = 25};
     struct db_request req = {.stmts = &s, .n = 1, .limited = true, .max_steps = 1000000};
@@ -255,7 +260,7 @@ static void many_may_have_names(void **state)
 
     buf_init(&sql, 0);
     buf_append_str(&sql,
-                   "SELECT $n1 a, @n2 b, :n15998 c, count(*) n FROM t WHERE 7 IN (?");
+                   "SELECT $n1 a, @n2 b, :n15998 c, count(*) n FROM t WHERE 7 IN (0");
     for (int i = 3; i < N - 1; i++)
         if (i != 15998) buf_printf(&sql, ",:n%d", i);
     buf_append_str(&sql, ",:n15999)");

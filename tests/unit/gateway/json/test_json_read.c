@@ -197,11 +197,12 @@ static void what_is_no_list_of_statements_is_refused(void **state)
     }
 }
 
-static void what_follows_the_closing_bracket_is_ignored(void **state)
+static void text_after_the_closing_bracket_is_refused(void **state)
 {
     (void)state;
-    assert_string_equal(reads("[\"a\"]garbage"), "a()");
-    assert_string_equal(reads("[]]"), "");
+    assert_non_null(strstr(reads("[\"a\"]\n[\"b\"]"), "text follows the array"));
+    assert_non_null(strstr(reads("[]]"), "text follows the array"));
+    assert_string_equal(reads("[\"a\"] \r\n"), "a()");
 }
 
 static void the_first_fault_in_reading_order_decides(void **state)
@@ -336,15 +337,15 @@ static void lone_surrogates_become_replacement_characters(void **state)
     assert_string_equal(reads("[\"\\ud83d\"]"), "\ufffd()");
 }
 
-static void invalid_utf8_becomes_replacement_characters(void **state)
+static void invalid_utf8_is_refused(void **state)
 {
+    static const char *const bodies[] = {"[\"a\xff\x62\"]", "[\"\xed\xa0\x80\"]",
+                                         "[\"\xc3\"]", "[[\"a\\n\",\"b\xc0\x80\"],\"c\"]",
+                                         "[[\"a\",{\"n\xff\":1}]]"};
+
     (void)state;
-    assert_string_equal(reads("[\"a\xff\x62\"]"), "a\ufffd\x62()");
-    assert_string_equal(reads("[\"\xed\xa0\x80\"]"), "\ufffd\ufffd\ufffd()");
-    assert_string_equal(reads("[\"\xc3\"]"), "\ufffd()");
-    assert_string_equal(reads("[[\"a\\n\xff\xfe\\n\xfd\",\"b\xc0\x80\"],\"c\"]"),
-                        "a\n\ufffd\ufffd\n\ufffd(tb\ufffd\ufffd)c()");
-    assert_string_equal(reads("[[\"a\",{\"n\xff\":1}]]"), "a(n\ufffd=i1)");
+    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
+        assert_non_null(strstr(reads(bodies[i]), "is not UTF-8"));
 }
 
 static void long_texts_survive(void **state)
@@ -368,7 +369,7 @@ static void long_texts_survive(void **state)
 static void nothing_is_read_behind_the_end(void **state)
 {
     static const char body[] =
-        "[\"a\\u00e9\xff\",[\"b\",1.5e3,\"x'00'\",{\"k\":[1,2]},true,null],\"c\"]";
+        "[\"a\\u00e9\xc3\xa9\",[\"b\",1.5e3,\"x'00'\",{\"k\":[1,2]},true,null],\"c\"]";
 
     (void)state; /* under the address sanitizer, with bodies of every length */
     for (size_t n = 0; n < sizeof body; n++) read_n(body, n);
@@ -376,7 +377,7 @@ static void nothing_is_read_behind_the_end(void **state)
 
 static void running_out_of_memory_is_told(void **state)
 {
-    static const char text[] = "[[\"a\",1,\"x\",{\"n\":2}],\"b\xff\"]";
+    static const char text[] = "[[\"a\",1,\"x\",{\"n\":2}],\"b\"]";
     bool ended = false;
 
     (void)state;
@@ -410,7 +411,7 @@ int main(void)
         cmocka_unit_test(empty_statements_are_skipped_but_counted),
         cmocka_unit_test(what_is_no_json_is_refused),
         cmocka_unit_test(what_is_no_list_of_statements_is_refused),
-        cmocka_unit_test(what_follows_the_closing_bracket_is_ignored),
+        cmocka_unit_test(text_after_the_closing_bracket_is_refused),
         cmocka_unit_test(the_first_fault_in_reading_order_decides),
         cmocka_unit_test(numbers_keep_their_kind),
         cmocka_unit_test(reals_are_the_nearest),
@@ -423,7 +424,7 @@ int main(void)
         cmocka_unit_test(the_last_of_equal_names_wins),
         cmocka_unit_test(escapes_are_decoded),
         cmocka_unit_test(lone_surrogates_become_replacement_characters),
-        cmocka_unit_test(invalid_utf8_becomes_replacement_characters),
+        cmocka_unit_test(invalid_utf8_is_refused),
         cmocka_unit_test(long_texts_survive),
         cmocka_unit_test(nothing_is_read_behind_the_end),
         cmocka_unit_test(running_out_of_memory_is_told),

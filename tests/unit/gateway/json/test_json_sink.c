@@ -220,7 +220,7 @@ static void the_type_decides_about_the_form(void **state)
     (void)state;
     assert_string_equal(value_in("BOOLEAN", i(1), 0), "true");
     assert_string_equal(value_in("boolean", i(0), 0), "false");
-    assert_string_equal(value_in("boolean", i(-1), 0), "false");
+    assert_string_equal(value_in("boolean", i(-1), 0), "true");
     assert_string_equal(value_in("boolean", r(0.5), 0), "0.5");
     assert_string_equal(value_in("boolean", t("t"), 0), "\"t\"");
     assert_string_equal(value_in("bool", i(1), 0), "1");
@@ -316,10 +316,9 @@ static void integers_are_seconds_or_milliseconds(void **state)
     assert_string_equal(stamp_int(INT64_MIN), "");
 }
 
-static void texts_are_time_stamps_or_year_one(void **state)
+static void only_dates_become_time_stamps(void **state)
 {
     static const char *const none[] = {"not a date",
-                                       "",
                                        "today",
                                        "2021-13-45",
                                        "2021-02-30",
@@ -330,8 +329,8 @@ static void texts_are_time_stamps_or_year_one(void **state)
                                        "2021-03-04 24:00",
                                        " 2021-03-04",
                                        "2021-03-04 ",
-                                       "2021-03-04 05:06:07+0200",
-                                       "2021-03-04 05:06+02:00",
+                                       "2021-03-04 05:06:07+020",
+                                       "2021-03-04 05:06+02:",
                                        "2021-03-04 05:06:07.",
                                        "2021-03-04 05:6",
                                        "2021-03-04T",
@@ -356,10 +355,16 @@ static void texts_are_time_stamps_or_year_one(void **state)
     assert_string_equal(stamp_text("2021-03-04 5:06"), "2021-03-04T05:06:00Z");
     assert_string_equal(stamp_text("2021-03-04 05:06:07,1234567899"),
                         "2021-03-04T05:06:07.123456789Z");
+    assert_string_equal(stamp_text("2021-03-04 05:06:07+00"), "2021-03-04T05:06:07Z");
+    assert_string_equal(stamp_text("2021-03-04T05:06+01:00"),
+                        "2021-03-04T05:06:00+01:00");
+    assert_string_equal(stamp_text("2021-03-04 05:06:07 -0230"),
+                        "2021-03-04T05:06:07-02:30");
+    assert_string_equal(stamp_text("2021-03-04t05:06z"), "2021-03-04T05:06:00Z");
+    assert_string_equal(stamp_text(""), "0001-01-01T00:00:00Z");
     assert_string_equal(stamp_text("2000-02-29Z"), "2000-02-29T00:00:00Z");
     for (size_t k = 0; k < sizeof none / sizeof *none; k++)
-        if (strcmp(stamp_text(none[k]), "0001-01-01T00:00:00Z") != 0)
-            fail_msg("%s gives %s", none[k], stamp_text(none[k]));
+        if (*stamp_text(none[k])) fail_msg("%s gives %s", none[k], stamp_text(none[k]));
 }
 
 static void a_number_that_is_no_time_stays_one(void **state)
@@ -427,8 +432,8 @@ static void an_infinite_value_fails_a_read(void **state)
 static void an_infinite_value_fails_no_write(void **state)
 {
     (void)state;
-    assert_string_equal(value_in("real", r(INFINITY), 0), "null");
-    assert_string_equal(value_in(NULL, r(-INFINITY), 0), "null");
+    assert_string_equal(value_in("real", r(INFINITY), 0), "9e999");
+    assert_string_equal(value_in(NULL, r(-INFINITY), 0), "-9e999");
 }
 
 /* --- what has left --- */
@@ -725,7 +730,7 @@ int main(void)
         cmocka_unit_test(blobs_are_text_in_columns_for_text),
         cmocka_unit_test(exact_values_show_their_type),
         cmocka_unit_test(integers_are_seconds_or_milliseconds),
-        cmocka_unit_test(texts_are_time_stamps_or_year_one),
+        cmocka_unit_test(only_dates_become_time_stamps),
         cmocka_unit_test(a_number_that_is_no_time_stays_one),
         cmocka_unit_test(rows_of_a_failed_statement_are_dropped),
         cmocka_unit_test(an_infinite_value_fails_a_read),

@@ -161,6 +161,8 @@ static void levels_are_never_refused(void **state)
     assert_null(refusal("level=auto"));
     assert_int_equal(params.level, RQLITE__LEVEL__AUTO);
     assert_null(refusal("level=whatever"));
+    assert_int_equal(params.level, RQLITE__LEVEL__LINEARIZABLE);
+    assert_null(refusal("level="));
     assert_int_equal(params.level, RQLITE__LEVEL__WEAK);
 }
 

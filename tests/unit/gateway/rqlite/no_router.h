@@ -29,6 +29,19 @@ uint64_t router_commit_index(struct router *router)
     return 0;
 }
 
+struct lineage router_lineage(struct router *router)
+{
+    (void)router;
+    return (struct lineage){0};
+}
+
+enum err router_check_position(struct router *router, uint64_t cluster_id,
+                               struct why *why)
+{
+    (void)router, (void)cluster_id, (void)why;
+    return ERR_OK;
+}
+
 struct feed *router_feed(struct router *router)
 {
     (void)router;
