@@ -90,7 +90,7 @@ def test_what_is_refused(start):
     for who in ({}, {"flags": p.OWN_AUTHORITY}, {"user": "execute", "password": "execute"}, {"user": "subscriber", "password": "x"},
                 {"user": "query", "password": "query"}):
         messages, error = ask(node, since(b - 1, until=b), **who)
-        assert not messages and "unauthorized" in error
+        assert not messages and error.endswith("unauthorized")
     for message, words in ((b"\xff", "INVALID"), (field(1, 3), "no such beginning"), (field(1, 2**64 - 1), "no such beginning"),
                            (SNAPSHOT + field(2, 1), "SINCE only"), (field(3, 1), "SINCE only"), (since(b, until=b), "behind since"),
                            (field(5, "t") * 257, "at most 256"), (field(5, "t" * 20000), "at most 256"),
