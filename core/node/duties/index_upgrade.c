@@ -134,7 +134,7 @@ static void index_upgrade_hold(struct index_upgrade *u, uint32_t limit, uint64_t
             "(docs/guides/upgrades.md)",
             u->o.node->on_disk ? "disk space" : "disk space or memory", whose,
             u->plan.result.names, u->plan.rules, needed, fits);
-    versions_allow(u->o.versions, limit, reason);
+    versions_hold(u->o.versions, limit, reason);
     if (!u->plan.is_logged && !u->plan.why.code)
         logger_warn(u->o.node->logger, "store", "the upgrade waits: %s", reason);
     u->plan.is_logged |= !u->plan.why.code;
