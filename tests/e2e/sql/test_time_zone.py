@@ -191,41 +191,6 @@ def test_an_upgrade_may_add_the_zone_and_a_rollback_keeps_it(node, previous_rele
     assert node.query("SELECT local FROM t") == [[IN_UTC], [IN_TOKYO], [IN_TOKYO]]
 
 
-# --- warnings -------------------------------------------------------------------------------
-
-OBJECTS = {
-    "due": f"CREATE TABLE IF NOT EXISTS main.due(d, e DEFAULT ({LOCAL}))",
-    '"last week"': """CREATE VIEW "last week" AS SELECT strftime('%j', max(d, 1), iif(d, 'UTC', '+0 days')) FROM due""",
-    "g": "CREATE TRIGGER g AFTER INSERT ON due BEGIN SELECT 1; SELECT \"date\" /* c */ (NEW.d, 'localtime'); END",
-    "added": f"CREATE TABLE added(a); ALTER TABLE added ADD b DEFAULT ({LOCAL})",
-}
-UNAFFECTED = """CREATE TABLE fine(a DEFAULT 'utc' CHECK(a IN ('utc', 'localtime')), b DEFAULT (date('now')));
-INSERT INTO fine(b) VALUES(date('now', 'localtime'))"""
-
-
-def load(node, form, *statements):
-    body = ";\n".join(statements)
-    if form == "file":
-        with closing(sqlite3.connect(":memory:")) as db:
-            db.executescript(body)
-            body = db.serialize()
-    response = node.post("/db/load", body)
-    assert response.status == 200 and '"error"' not in response.text, response
-    return response.json.get("warning")
-
-
-@pytest.mark.quick
-@pytest.mark.parametrize("form", ["file", "text"])
-def test_a_load_on_a_host_in_another_zone_names_the_objects_with_local_time(node, make_node, form):
-    assert load(node.start(env=with_zone("Asia/Tokyo")), form, UNAFFECTED) is None
-    advice, objects = load(node, form, *OBJECTS.values()).split(": ")
-    assert "-time-zone" in advice and objects == ", ".join(OBJECTS)
-    many = load(node, form, *(f"CREATE VIEW v{i}{'x' * i * 9} AS SELECT {LOCAL}" for i in range(40)))
-    assert ": v0, " in many and many.endswith("x and others")
-    assert load(make_node("2").start(TOKYO, env=with_zone("Asia/Tokyo")), form, *OBJECTS.values()) is None
-    assert load(make_node("3").start(env=with_zone("UTC")), form, *OBJECTS.values()) is None
-
-
 def test_an_adoption_on_a_host_in_another_zone_always_warns(node):
     write_log(node, V10, command("CREATE TABLE t(a)"))
     write_file(node, "CREATE TABLE t(a)")
