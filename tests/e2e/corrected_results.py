@@ -135,6 +135,38 @@ CASES = {
     "end_of": Case([], "SELECT datetime('2027-02-10', 'end of month', 'subsec')", [["2027-02-28 23:59:59.999"]], 23),
     "last_weekday": Case([], "SELECT date('2027-01-06', 'weekday -1')", [["2027-01-04"]], 23),
     "json_format": Case([], """SELECT format('a %j %J', 'x"y', NULL)""", [['a x\\"y null']], 23),
+    "deleted_ranks": Case(
+        ["CREATE VIRTUAL TABLE $f USING fts5(a, content='', contentless_delete=1); CREATE VIRTUAL TABLE $g USING fts5(a)",
+         *(sql.format(f) for f in ("$f", "$g") for sql in (
+             "INSERT INTO {}(a) VALUES('a b'), ('c'), ('d'), ('e f g'), ('h')", "DELETE FROM {} WHERE rowid = 4",
+             "UPDATE {} SET a = 'i j' WHERE rowid = 5"))],
+        "SELECT (SELECT rank FROM $f('a')) = (SELECT rank FROM $g('a'))", [[1]], 24),
+    "vocabulary_collation": Case(
+        ["CREATE VIRTUAL TABLE $f USING fts5(a); CREATE VIRTUAL TABLE $v USING fts5vocab($f, row); INSERT INTO $f VALUES('word')"],
+        "SELECT term FROM $v WHERE term = 'WORD' COLLATE NOCASE", [["word"]], 24),
+    "contentless_check": Case(
+        ["CREATE VIRTUAL TABLE $f USING fts4(a, content=''); INSERT INTO $f(docid, a) VALUES(1, 'word'); CREATE TABLE $t(a)",
+         "INSERT INTO $f($f) VALUES('integrity-check'); INSERT INTO $t VALUES(1)", "DROP TABLE $f"],
+        "SELECT count(*) FROM $t", [[1]], 24),
+    "wide_coordinate": Case(
+        ["CREATE VIRTUAL TABLE $r USING rtree_i32(id, a, b)", "INSERT INTO $r VALUES(1, -2147483648, 2147483647)",
+         "INSERT INTO $r VALUES(2, 0, 4294967301)", "INSERT INTO $r VALUES(3, -4294967301, 0)"],
+        "SELECT id FROM $r", [[1]], 24),
+    "constant_subtype": Case(
+        ["CREATE TABLE $t(a TEXT); INSERT INTO $t VALUES('[1]')"],
+        """SELECT count(*) FROM $t WHERE a = json('[1]') AND json_array(a) = '["[1]"]'""", [[1]], 24),
+    "partial_subtype": Case(
+        ["CREATE TABLE $t(a TEXT, b); CREATE INDEX $i ON $t(b) WHERE a = json('[1]'); INSERT INTO $t VALUES('[1]', 1)"],
+        "SELECT json_array(a) FROM $t INDEXED BY $i WHERE a = json('[1]') AND b = 1", [['["[1]"]']], 24),
+    "lowest_rowid": Case(
+        ["CREATE TABLE $t(id INTEGER PRIMARY KEY); INSERT INTO $t VALUES(-9223372036854775808)"],
+        "SELECT count(*) FROM $t WHERE id = -9223372036854775808.0", [[1]], 24),
+    "large_default": Case(
+        ["CREATE TABLE $t(a); INSERT INTO $t VALUES(1); ALTER TABLE $t ADD b REAL DEFAULT 9007199254740993; CREATE INDEX $i ON $t(b)",
+         "CREATE TABLE $n AS SELECT count(*) AS n FROM $t WHERE b = 9007199254740992.0", "DROP INDEX $i"],
+        "SELECT n FROM $n", [[1]], 25),
+    "noncharacters": Case([], "SELECT unicode(char(65534)), unicode(char(65535)), unicode(char(55296))", [[65534, 65535, 65533]], 25),
+    "early_start": Case([], "SELECT substr('abc', -100000000), hex(substring(x'01', -9223372036854775808))", [["abc", "01"]], 25),
 }
 
 

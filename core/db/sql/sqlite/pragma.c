@@ -48,6 +48,8 @@ void sqlite3Pragma(Parse *parse, Token *first, Token *second, Token *value, int 
                 p->ePragTyp == PragTyp_OPTIMIZE ||
                 (p->ePragTyp == PragTyp_FOREIGN_KEY_CHECK && !value)))
         return;
+    /* A check of one table skips the others (lookups.c), but an entry keeps its step count. */
+    if (p->ePragTyp == PragTyp_INTEGRITY_CHECK && value && !meter_current) return;
     for (int i = 0; i < db->nDb; i++)
         if (db->aDb[i].pSchema) work_on(pragma_walk(db->aDb[i].pSchema, lists));
 }
