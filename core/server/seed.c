@@ -11,6 +11,7 @@
 #include "core/base/logger.h"
 #include "core/base/progress.h"
 #include "core/base/rand.h"
+#include "core/db/engine/zones.h"
 #include "core/db/file/dbfile.h"
 #include "core/db/sql/rules.h"
 #include "core/node/startup/belong.h"
@@ -38,6 +39,7 @@ enum err seed_open(struct seed *s, const char *dir, const char *id,
     if (!e) e = extensions_open(&s->extensions, dir, opt->extensions_path, why);
     s->node.extensions = (const char *const *)s->extensions.paths;
     s->node.n_extensions = s->extensions.n;
+    s->node.zone = opt->zone;
     if (!e) e = settings_read(&s->settings, &s->node, why);
     if (e) return e;
     if (asprintf(&s->db_path, "%s/scratch/seed.sqlite", dir) < 0) {
@@ -139,6 +141,8 @@ enum err seed_write(struct seed *s, const char *file, uint64_t index, uint64_t t
     m.cluster_id = rand_entropy() | 1;
     enum err e = seed_load(s, file, &m, why);
 
+    /* rqlite's zone then stays, also while a voter is missing. */
+    if (!e && o->zone) e = zones_store(s->db, o->zone->bytes, o->zone->len, why);
     if (!e) e = restart_open(&found, &ro, why);
     if (!e && (raft_config_put(&m.config, o->id, o->raft_addr, true) ||
                !raft_config_set_directory(&m.config, o->id, found.directory)))

@@ -45,7 +45,7 @@ RUN touch build/sqlite/sqlite3.o \
     && make -j"$(nproc)" -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a pgo build/bin/rqlite build/bin/rqbench rqlite-run-bundle COMMIT="$(cat /commit)"
 
 FROM debian:12-slim
-# What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks, and tzdata for -time-zone.
+# What the binaries are linked with, and libarchive, which the node loads to unpack extensions; wget is for health checks, and tzdata for TZ and -time-zone.
 # tests/e2e/deploy/test_deploy.py compares the list with the binaries.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends \

@@ -74,7 +74,7 @@ service:
   ipFamilies: []
   annotations: {}
 
-timeZone: null # of SQL's 'localtime', such as Europe/Berlin; null is UTC. Change it only while all nodes are stopped
+timeZone: null # of SQL's 'localtime', such as Europe/Berlin; null is the pods' TZ, or UTC. Change it only while all nodes are stopped
 
 # These three, user names and passwords, and config.backup.storage may contain templates such as {{ .Release.Name }}.
 # Behind a Google load balancer (GKE Ingress), add -http-idle-timeout=620s.

@@ -1,4 +1,6 @@
-"""An application under rqlite-run keeps its own zone on a cluster with -time-zone [time-zone]."""
+"""An application under rqlite-run keeps its own zone on a cluster in another one [time-zone]."""
+import os
+
 import pytest
 from run_fixtures import launcher  # noqa: F401 (a fixture)
 
@@ -6,8 +8,10 @@ LOCAL = "datetime('2026-07-01 23:30', 'localtime')"
 
 
 @pytest.mark.parametrize("zone, local", [("UTC", "2026-07-01 23:30:00"), ("America/New_York", "2026-07-01 19:30:00")])
-def test_the_applications_zone_wins(launcher, node, zone, local):
-    launcher.nodes = [node.start("-time-zone=Asia/Tokyo")]
+@pytest.mark.parametrize("flags", [[], ["-time-zone=Asia/Tokyo"]], ids=["host", "flag"])
+def test_the_applications_zone_wins(launcher, node, zone, local, flags):
+    node.environment = os.environ | {"TZ": "Asia/Tokyo"}
+    launcher.nodes = [node.start(*flags)]
     launcher.env["TZ"] = zone
     db = launcher.connect()
     db(f"CREATE TABLE t(a, b DEFAULT ({LOCAL}))", f"CREATE TABLE copy AS SELECT {LOCAL}", f"INSERT INTO t(a) VALUES({LOCAL})")

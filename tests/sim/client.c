@@ -12,6 +12,7 @@
 
 #include "core/base/pb.h"
 #include "core/cluster/router/router.h"
+#include "core/db/engine/zones.h"
 #include "tests/sim/sim.h"
 
 enum { DEFAULT_TIMEOUT_US = 30000 * MS };
@@ -364,11 +365,13 @@ static const char *const setup_sql[] = {
     "CREATE TABLE IF NOT EXISTS parents(id INTEGER PRIMARY KEY)",
     "CREATE TABLE IF NOT EXISTS children(id REFERENCES parents ON DELETE CASCADE)"};
 
-/* Precedes those if the hosts have a time zone. A write in UTC fails. */
-static const char zoned_sql[] =
-    "CREATE TABLE IF NOT EXISTS ops(seq INTEGER PRIMARY KEY, id INTEGER, key INTEGER, "
-    "pad INTEGER, r INTEGER DEFAULT (random()), "
-    "t TEXT DEFAULT (unixepoch(0,'unixepoch','localtime')) CHECK(t <> '0'))";
+/* One of these precedes those if the hosts have a time zone. With -time-zone, a write in UTC fails. */
+#define ZONED_SQL                                                                        \
+    "CREATE TABLE IF NOT EXISTS ops(seq INTEGER PRIMARY KEY, id INTEGER, key INTEGER, "  \
+    "pad INTEGER, r INTEGER DEFAULT (random()), "                                        \
+    "t TEXT DEFAULT (unixepoch(0,'unixepoch','localtime'))"
+static const char named_zone_sql[] = ZONED_SQL " CHECK(t <> '0'))";
+static const char host_zone_sql[] = ZONED_SQL ")";
 
 /* For transactions.c.  Most are without rowids: an id that the SQL chooses, and that is told,
  * would make all of them conflict. */
@@ -462,8 +465,10 @@ static void ask_write(struct asked *a, struct op *o)
 
     x.statements = arena_calloc(&a->arena, 8, sizeof *x.statements);
     x.transaction = o->kind == OP_COUNT;
-    if (o->kind == OP_SETUP && settings_zone(a->w, 0))
-        x.statements[x.n_statements++] = statement(&a->arena, zoned_sql, 0);
+    if (o->kind == OP_SETUP && settings_zones(a->w) != SIM_ZONES_NONE)
+        x.statements[x.n_statements++] = statement(
+            &a->arena,
+            settings_zones(a->w) == SIM_ZONES_NAMED ? named_zone_sql : host_zone_sql, 0);
     if (o->kind == OP_SETUP)
         for (size_t i = 0; i < (a->w->c.foreign_keys ? 5 : 3); i++)
             x.statements[x.n_statements++] = statement(&a->arena, setup_sql[i], 0);
@@ -652,6 +657,8 @@ struct digest {
     uint64_t *ids[KEYS];
     size_t n[KEYS], cap[KEYS];
     char failed[200];
+    char zone;            /* of the last row of ops: its offset, as a digit */
+    unsigned zones_ended; /* switches from a zone other than UTC */
 };
 
 static bool digest_row(struct row_sink *s, const struct db_value *v, size_t n)
@@ -668,6 +675,12 @@ static bool digest_row(struct row_sink *s, const struct db_value *v, size_t n)
     }
     if (n == 6 && v[2].u.i >= 0 && v[2].u.i < KEYS)
         add(&d->ids[v[2].u.i], &d->n[v[2].u.i], &d->cap[v[2].u.i], (uint64_t)v[1].u.i);
+    if (n == 6 && v[5].type == DB_TEXT && v[5].u.s.n == 1) {
+        char zone = *(const char *)v[5].u.s.p;
+
+        d->zones_ended += d->zone > '0' && d->zone != zone;
+        d->zone = zone;
+    }
     if (n == 2 && v[0].u.i >= 0 && v[0].u.i < KEYS) d->counters[v[0].u.i] = v[1].u.i;
     return true;
 }
@@ -743,6 +756,18 @@ static void check_order(struct sim *w, const struct seen *s)
     }
 }
 
+/* The hosts keep their zones, so only other voters can end a default zone. */
+static void check_default_zone(struct host *h, const struct digest *d)
+{
+    struct sim *w = h->w;
+
+    if (settings_zones(w) < SIM_ZONES_ALIKE || w->c.change || w->c.losses || w->forked)
+        return;
+    if (d->zones_ended) sim_violated(w, "%s has rows of a zone that was replaced", h->id);
+    if (settings_zones(w) == SIM_ZONES_ALIKE && !zones_of_reads(h->db))
+        sim_violated(w, "%s uses UTC, although the voters share a zone", h->id);
+}
+
 void client_check_end(struct sim *w, struct host *h)
 {
     struct digest d;
@@ -750,6 +775,7 @@ void client_check_end(struct sim *w, struct host *h)
 
     digest_of(h, &d);
     if (w->set_up && d.failed[0]) sim_violated(w, "%s at the end: %s", h->id, d.failed);
+    check_default_zone(h, &d);
     for (int k = 0; k < KEYS && !w->forked; k++) {
         const struct seen *s = &w->seen[k];
         int64_t counted = 0;

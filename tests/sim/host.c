@@ -169,6 +169,7 @@ static enum err open_node(struct host *h, struct why *why)
         .non_voter = h->non_voter,
         .foreign_keys = settings_fk(h),
         .zone = settings_zone(w, (unsigned)h->number),
+        .zone_is_named = settings_zones(w) == SIM_ZONES_NAMED,
         .write_time_ns = w->c.wrong ? (int64_t)LIMIT_MS * MS * 1000 * h->number : -1,
         .heartbeat_ms = HEARTBEAT_MS,
         .election_ms = HEARTBEAT_MS,

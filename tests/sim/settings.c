@@ -57,14 +57,22 @@ bool settings_fk(const struct host *h)
     return h->w->c.foreign_keys && !h->otherwise;
 }
 
+enum sim_zones settings_zones(const struct sim *w)
+{
+    if (w->story || w->plain || w->c.read_leases || w->seed < 1000) return SIM_ZONES_NONE;
+    if (w->seed % 10 != 0 && w->seed % 10 != 9) return SIM_ZONES_NONE;
+    return (enum sim_zones)(SIM_ZONES_NAMED + w->seed / 10 % 3);
+}
+
 const struct zone *settings_zone(const struct sim *w, unsigned host)
 {
     static const struct zone zones[] = {{11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 1}},
-                                        {11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 2}}};
-    bool has_zone = !w->story && !w->plain && !w->c.read_leases && w->seed >= 1000 &&
-                    (w->seed % 10 == 0 || w->seed % 10 == 9);
+                                        {11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 2}},
+                                        {11, {ZONE_FORMAT, 'Y', 0, 0, 0, 0, 0, 3}}};
 
-    return has_zone ? &zones[host % 2] : NULL;
+    if (settings_zones(w) == SIM_ZONES_NONE) return NULL;
+    if (settings_zones(w) != SIM_ZONES_MIXED) return &zones[host % 2];
+    return host % 3 == 2 ? NULL : &zones[host % 3 * 2];
 }
 
 static void start_otherwise(struct host *h, bool otherwise)

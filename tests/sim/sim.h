@@ -527,7 +527,13 @@ void handovers_on_transfer(struct host *leader); /* it has just begun one */
 void settings_init(struct sim *w);           /* once the run has its character */
 struct character settings_of(struct sim *w); /* for a node that starts */
 bool settings_fk(const struct host *h);
-/* NULL in most runs. Hosts have different tables under one name. */
+enum sim_zones {
+    SIM_ZONES_NONE,  /* most runs */
+    SIM_ZONES_NAMED, /* -time-zone, with different tables under that name */
+    SIM_ZONES_ALIKE, /* the same, but without the flag */
+    SIM_ZONES_MIXED  /* hosts in two zones and in UTC, without the flag */
+};
+enum sim_zones settings_zones(const struct sim *w);
 const struct zone *settings_zone(const struct sim *w, unsigned host);
 void settings_chaos(struct sim *w);
 void settings_calm(struct sim *w); /* all have the same again */

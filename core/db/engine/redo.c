@@ -84,7 +84,6 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
         redo_copy_statement(a, &stmts[i], &req->stmts[i]);
     if (arena_failed(a)) return false;
     *r = (struct db_redone){.ctx = *ctx, .req = *req, .effect = effect};
-    r->ctx.script_warning = NULL;
     r->req.stmts = stmts;
     r->req.told = told;
     *o->end = r;

@@ -21,7 +21,6 @@ enum condition {
     IF_V7,
     IF_V7_VALIDATES_NULL,
     IF_BEFORE_V10,
-    IF_ZONED,
     IF_CLOCK_IN_SCHEMA,
     IF_NO_EXTENSIONS
 };
@@ -40,7 +39,6 @@ static const struct rule {
     enum condition when;
     const char *functions, *test;
 } RULES[] = {
-    {IF_ZONED, DATES, "lower(x) IN ('localtime','utc')"},
     /* SQLite fails such a call, but a wrapper cannot see where it is called from. */
     {IF_CLOCK_IN_SCHEMA, DATES, "lower(x) IN ('now','localtime','utc')"},
     /* ICU and sqlean replace these. */
@@ -98,7 +96,6 @@ static bool calls_has_rule(const struct calls *c, size_t rule, const char *name)
     const bool holds[] = {[IF_V7] = c->o->release == TAIL_V7,
                           [IF_BEFORE_V10] = c->o->release != TAIL_V10,
                           [IF_V7_VALIDATES_NULL] = c->validates_null,
-                          [IF_ZONED] = c->zoned,
                           [IF_CLOCK_IN_SCHEMA] = c->clock_in_schema,
                           [IF_NO_EXTENSIONS] =
                               c->o->had_extensions && c->o->n_extensions == 0};
@@ -199,8 +196,7 @@ void calls_begin(struct calls *c, const char *name, int argc, sqlite3_value **ar
     c->rounds_reals = false;
     for (size_t rule = 0; rule < N_RULES; rule++) {
         if (!calls_has_rule(c, rule, name) || !calls_breaks_rule(c, rule)) continue;
-        calls_doubt(c, false, "%s in %s()",
-                    RULES[rule].when == IF_ZONED ? "local time" : "an argument", name);
+        calls_doubt(c, false, "an argument in %s()", name);
     }
     /* Before SQLite 3.53, a real in JSON had 15 digits. */
     c->rounds_reals = calls_lists(WRITERS, name);

@@ -19,7 +19,6 @@ enum { CALLS_RULES_MAX = 24, CALLS_JSON_SUBTYPE = 'J' };
 struct calls {
     /* Set by the owner. */
     const struct tail_options *o;
-    bool zoned; /* rqlite's local time was not UTC, and -time-zone does not name it */
 
     bool clock_in_schema; /* see release_stores_clock() */
     bool validates_null;  /* see release_validates_null() */

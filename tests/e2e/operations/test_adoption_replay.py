@@ -67,13 +67,6 @@ def test_sql_that_depends_on_the_release_is_refused(node, store, sql, reason):
     assert_refused(node, reason)
 
 
-@pytest.mark.exhaustive
-def test_local_time_is_refused_outside_utc(node, monkeypatch):
-    monkeypatch.setenv("TZ", "CET-1")
-    write_log(node, V10, TABLE, command(stored("'UTC'")), command(stored("time('12:00', 'local' || 'time')")))
-    assert_refused(node, "log entry 4: it has local time")
-
-
 VALUES = {
     "date('2020-02-29', '+1 day', 'start of month')": "2020-03-01",
     "strftime('%Y %%V', 0, 'unixepoch')": "1970 %V",

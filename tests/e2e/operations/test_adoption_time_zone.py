@@ -49,8 +49,6 @@ def test_every_value_is_kept_and_the_next_timestamp_is_local(cluster, directory,
     copies = {node: node.query(ROWS, params="?level=none") for node in nodes}
 
     stop(getattr(signal, how), *nodes)
-    for node in nodes:
-        node.flags.append(f"-time-zone={ZONE}")
     launch(RQLITED, *nodes)
     verdicts = {node: node.wait_ready().get("/status").json["adoption"] for node in nodes}
     source, = (node for node in nodes if verdicts[node]["verdict"] != "received")

@@ -15,19 +15,13 @@ from releases import backup_config
 from rqlite_files import V10, command, write_file, write_log
 from test_entries_that_end_nodes import Boom
 from test_healing import last_index
+from zones import IN_NEW_YORK, IN_TOKYO, IN_UTC, LOCAL, TABLE, with_zone
 
 TOKYO = "-time-zone=Asia/Tokyo"
-LOCAL = "datetime('2026-07-01 23:30', 'localtime')"
-IN_TOKYO, IN_UTC, IN_NEW_YORK = "2026-07-02 08:30:00", "2026-07-01 23:30:00", "2026-07-01 19:30:00"
-TABLE = f"CREATE TABLE t(v, local DEFAULT ({LOCAL}))"
 SAMPLE = ["Europe/Berlin", "America/St_Johns", "Australia/Lord_Howe", "Africa/Casablanca", "Asia/Gaza", "Pacific/Apia", "Africa/Monrovia",
           "Europe/Dublin", "Etc/GMT+12"]
 # A zone's results for each time, in both directions.
 AROUND = "SELECT datetime(value, 'unixepoch', 'localtime'), datetime(value, 'unixepoch', 'utc') FROM json_each(?)"
-
-
-def with_zone(name, **more):
-    return os.environ | {"TZ": name, **more}
 
 
 def times_of_interest():
@@ -88,12 +82,6 @@ def test_defaults_triggers_transactions_and_loads_use_the_zone(node, mode):
     assert node.get("/status").json["store"]["db_conf"]["time_zone"] == "Asia/Tokyo"
 
 
-def test_the_hosts_zone_has_no_effect(node):
-    node.start(env=with_zone("Asia/Tokyo")).execute(TABLE, "INSERT INTO t(v) VALUES(1)")
-    assert node.query(f"SELECT local, {LOCAL} FROM t") == [[IN_UTC] * 2]
-    assert node.get("/status").json["store"]["db_conf"]["time_zone"] == "UTC"
-
-
 @pytest.mark.quick
 @pytest.mark.parametrize("takes_snapshot", [False, True])
 def test_logged_writes_keep_their_zone_after_a_restart_with_another(node, takes_snapshot):
@@ -136,18 +124,17 @@ def test_nodes_with_different_zone_files_stay_equal(cluster, directory):
 @pytest.mark.exhaustive
 def test_writes_keep_their_zone_if_the_entry_with_its_table_is_skipped(node, directory):
     boom = Boom(directory)
-    node.start(*boom.flags).execute(TABLE)
-    index = last_index(node.restart(TOKYO, *boom.flags)) + 1
+    index = last_index(node.start(TOKYO, *boom.flags)) + 1
     boom.arm()
     with closing(node.connect()) as first, closing(node.connect()) as second:
-        first.request("POST", "/db/execute", """["INSERT INTO t(v) VALUES(boom('held'))"]""")
+        first.request("POST", "/db/execute", """["CREATE TABLE held AS SELECT boom('held')"]""")
         wait_until(lambda: last_index(node) == index and node.get("/status?key=store.sqlite3.conn_pool_stats.rw.in_use").json, "the first write")
-        second.request("POST", "/db/execute", '["INSERT INTO t(v) VALUES(1)"]')
+        second.request("POST", "/db/execute", f'["CREATE TABLE IF NOT EXISTS t AS SELECT {LOCAL} AS local"]')
         # After a pause, the leader holds it back instead of logging it.
         wait_until(lambda: node.get("/status?key=store.raft.commit_index").json > index or "write backlog" in node.log(), "the second write")
         node.kill()
     assert run("-skip-entry", str(index), node.data)[0] == 0
-    node.start().execute("INSERT INTO t(v) VALUES(2)")
+    node.start().execute(f"CREATE TABLE IF NOT EXISTS t AS SELECT {LOCAL} AS local", f"INSERT INTO t VALUES({LOCAL})")
     assert node.query("SELECT DISTINCT local FROM t") == [[IN_TOKYO]]
 
 
@@ -189,13 +176,6 @@ def test_an_upgrade_may_add_the_zone_and_a_rollback_keeps_it(node, previous_rele
     node.stop().program = previous_release
     node.start().execute("INSERT INTO t(v) VALUES(3)")
     assert node.query("SELECT local FROM t") == [[IN_UTC], [IN_TOKYO], [IN_TOKYO]]
-
-
-def test_an_adoption_on_a_host_in_another_zone_always_warns(node):
-    write_log(node, V10, command("CREATE TABLE t(a)"))
-    write_file(node, "CREATE TABLE t(a)")
-    warning, = node.start(env=with_zone("Asia/Tokyo")).get("/status").json["adoption"]["warnings"]
-    assert "-time-zone" in warning and warning in node.log()
 
 
 def test_an_adoption_replays_rqlites_log_in_the_zone(node):

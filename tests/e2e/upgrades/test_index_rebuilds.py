@@ -8,6 +8,7 @@ from conftest import wait_until
 from released_indexes import AFFECTED, DATE_LOOKUPS, LARGE_ROWS, NEW, load_backup, unpack
 from releases import NINTH, TENTH
 from test_full_disks import small_disk  # noqa: F401 (fixture)
+from zones import IN_BERLIN, IN_UTC, LOCAL, with_zone
 
 pytestmark = pytest.mark.exhaustive
 
@@ -69,3 +70,24 @@ def test_writes_continue_while_a_rebuild_does_not_fit(node, directory, small_dis
     wait_risen(node)
     assert rebuilt(node) == ({"large"} if remedy == "free" else set())
     assert "held_back_by" not in rules(node) and node.one("PRAGMA integrity_check") == "ok"
+
+
+@pytest.mark.parametrize("flags", [["-time-zone=Europe/Berlin"], []], ids=["flag", "host"])
+def test_a_time_zone_waits_for_a_rebuild_that_does_not_fit(node, directory, small_disk, flags):  # noqa: F811 (fixture)
+    node.data, node.environment = f"{directory}/1", with_zone("Europe/Berlin")
+    filler = leave_free(unpack(TENTH, "large", small_disk(node), directory), 18 << 20)
+    node.start("-on-disk", *flags).execute(f"CREATE TABLE zoned AS SELECT {LOCAL}")
+    node.wait_log("'localtime' in writes is UTC instead of")
+    node.kill().start().execute(f"INSERT INTO zoned VALUES({LOCAL})")
+    assert (rules(node)["in_use"], rules(node)["held_back_by"]) == (22, "index rebuild") and not rebuilt(node)
+    zones = node.get("/status?key=store.db_conf").json
+    assert zones.get("time_zone_of_writes", zones["time_zone"]) == "UTC"
+    os.unlink(filler)
+    wait_risen(node)
+    node.execute(f"INSERT INTO zoned VALUES({LOCAL})")
+    assert node.query("SELECT * FROM zoned") == [[IN_UTC], [IN_UTC], [IN_BERLIN]]
+
+
+def test_the_first_write_has_the_named_zone_if_the_rebuild_fits(node, directory):
+    unpack(TENTH, "large", node, directory).start("-on-disk", "-time-zone=Europe/Berlin").execute(f"CREATE TABLE zoned AS SELECT {LOCAL}")
+    assert node.one("SELECT * FROM zoned") == IN_BERLIN

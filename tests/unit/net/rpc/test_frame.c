@@ -217,13 +217,13 @@ static void a_hello_is_read_back_and_no_part_of_it_is_one(void **state)
     for (size_t cut = 0; cut < len; cut++) {
         uint8_t *p = exactly(bytes, cut);
 
-        bool whole =
-            cut == as_client || cut == len - 12 || cut == len - 4 || cut == len - 2;
+        bool whole = cut == as_client || cut == len - 22 || cut == len - 14 ||
+                     cut == len - 12 || cut == len - 10;
 
         assert_int_equal(frame_get_hello(&back, p, cut, &why),
                          whole ? ERR_OK : ERR_CORRUPT);
-        if (cut == len - 12) assert_int_equal(back.bound, 0); /* of older versions */
-        if (cut == len - 4) assert_int_equal(back.settings.rules, 0);
+        if (cut == len - 22) assert_int_equal(back.bound, 0); /* of older versions */
+        if (cut == len - 14) assert_int_equal(back.settings.rules, 0);
         free(p);
     }
 }
@@ -241,11 +241,15 @@ static void the_longest_hello_fits(void **state)
     memset(h.settings.extension_names, 'e', FRAME_NAMES_MAX);
     memset(h.settings.sqlite, 'q', FRAME_SOFTWARE_MAX);
     memset(h.settings.zone, 'z', ZONE_NAME_MAX);
+    memset(h.settings.own_zone.name, 'o', ZONE_NAME_MAX);
+    h.settings.own_zone.digest = UINT64_MAX - 1;
     len = frame_put_hello(bytes, &h);
     assert_int_equal(len, FRAME_HELLO_ROOM);
     assert_int_equal(frame_get_hello(&back, bytes, len, NULL), ERR_OK);
     same_hello(&back, &h);
     assert_string_equal(back.settings.zone, h.settings.zone);
+    assert_string_equal(back.settings.own_zone.name, h.settings.own_zone.name);
+    assert_true(back.settings.own_zone.digest == h.settings.own_zone.digest);
     free(bytes);
 }
 
