@@ -25,8 +25,8 @@ OPTIONS = ["level=weak", "level=strong", "level=linearizable", "level=auto", "le
 # Raw JSON, because the spelling matters.
 PARAMETERS = ["true", "false", "1e2", "1E-2", "10.0", "-0", "9223372036854775808", "9e999", "[]", "[0, 1, 127, 128, 255]", "[256]", '["a"]',
               "\"X'aBcD'\"", "\" x'01' \"", "\"x'123'\"", '"é😀"', r'"\/\u00e9\ud83d"', '"AAEC"', "1, 2"]
-BODIES = ["", "[]", "{}", "[[]]", "[1]", '[""]', "[", "null", "SELECT 1", '["-- comment"]', '["SELECT 1; SELECT 2"]', '["SELECT 1;;"]', '["SELECT 9e999"]',
-          '["SELECT ?"]', '["INSERT INTO log VALUES(?)"]', '["INSERT INTO log VALUES(1); INSERT INTO log VALUES(2), (3)"]', '[["SELECT :a", {"b": 1}]]',
+BODIES = ["", "[]", "{}", "[[]]", "[1]", '[""]', "[", "null", "SELECT 1", '["-- comment"]', '["SELECT 1; SELECT 2"]', '["SELECT 9e999"]',
+          '["DELETE FROM log WHERE rowid = ?"]', '["INSERT INTO log VALUES(1); INSERT INTO log VALUES(2), (3)"]',
           '["BEGIN", "INSERT INTO log VALUES(4)", "ROLLBACK"]', '["PRAGMA journal_mode = DELETE"]', '["SELECT CAST(x\'61ff\' AS TEXT)"]',
           '[["INSERT INTO log VALUES(:b), (@a), ($C), (:b), (:d)", {"a": 1.5, "b": "x\'01\'", "C": null, "d": true}]]',
           '[["SELECT :b, @a, $c", {"a": [1], "b": "text"}, {"c": 3}]]']

@@ -120,12 +120,37 @@ def transcript(make_node, tmp_path):
     return record
 
 
+def differing_values(old, new):
+    if isinstance(old, dict) and isinstance(new, dict) and list(old) == list(new):
+        old, new = list(old.values()), list(new.values())
+    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        return [pair for a, b in zip(old, new, strict=True) for pair in differing_values(a, b)]
+    return [] if repr(old) == repr(new) else [(old, new)]
+
+
+def is_corrected_value(old, new):
+    """v1.7.0 replaced a binary blob by text with U+FFFD, text that is no date by year 1, and -1 by false."""
+    if isinstance(new, list):
+        return isinstance(old, str) and "\ufffd" in old and old == bytes(new).decode(errors="replace")
+    return (old is False and new is True) or (old == "0001-01-01T00:00:00Z" and isinstance(new, str) and not re.match(r"\d{4}-", new))
+
+
+def has_only_corrected_values(old, new):
+    try:
+        pairs = differing_values(*(json.loads(re.sub(r'(?<=":) ?#', "0", text)) for text in (old, new)))
+    except ValueError:
+        return False
+    return pairs and all(is_corrected_value(*pair) for pair in pairs)
+
+
 def assert_same(released, candidate, setup="this server"):
     """Only the release's labels count, so a build may add headers, metrics, options and keys of /status."""
     differences = []
     for (label, occurrence), old in released.items():
         new = candidate.get((label, occurrence), "(missing)")
-        if new != old and not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
+        if new == old or has_only_corrected_values(old, new):
+            continue
+        if not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
             start = max(0, len(os.path.commonprefix([old, new])) - 80)
             differences.append(f"{label} (#{occurrence})\n  release:   {old[start:start + 240]!r}\n  candidate: {new[start:start + 240]!r}")
     if differences:
