@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "core/base/list.h"
 #include "core/base/logger.h"
@@ -170,8 +171,12 @@ uint64_t index_upgrade_run(void *upgrade, uint64_t now_ms)
     }
     if (now_ms < u->retry_ms) return u->retry_ms;
     if (versions_current(versions) <= limit) {
-        u->retry_ms =
-            index_upgrade_decide(u, limit, versions_supported(versions), now_ms);
+        uint32_t rules = versions_supported(versions);
+
+        /* The last rebuild is decided alone, so that it holds back no earlier version. */
+        if (limit < DB_RULES_INDEXED_CORRECTIONS - 1)
+            rules = MIN(rules, DB_RULES_INDEXED_CORRECTIONS - 1);
+        u->retry_ms = index_upgrade_decide(u, limit, rules, now_ms);
         return u->retry_ms;
     }
     if (!atomic_load(&u->proposing)) index_upgrade_propose(u);

@@ -3,6 +3,7 @@ import os
 
 import pytest
 from conftest import RQLITED, wait_until
+from json_connection import Connection
 from released_indexes import ROWS
 from test_full_disks import small_disk  # noqa: F401 (fixture)
 from test_index_rebuilds import leave_free, rebuilt, rules, wait_risen
@@ -58,6 +59,29 @@ def test_an_upgrade_rebuilds_only_the_selected_indexes_and_a_rollback_rebuilds_t
 def test_a_loaded_backup_has_the_selected_indexes_rebuilt(node, make_node, previous_release):
     load(node.start(), start_with_indexes(make_node("2"), previous_release).get("/db/backup").body)
     assert node.query(LOOKUPS) == [[1, 1, 1]] and node.one("PRAGMA integrity_check") == "ok"
+
+
+def test_reads_avoid_an_index_whose_values_collide_but_logged_statements_keep_their_plan(node, previous_release):
+    found = "SELECT count(*) FROM u %s WHERE b = 9007199254740992.0"
+    node.program = previous_release
+    node.start().execute("CREATE TABLE u(a, pad); INSERT INTO u VALUES(1, 0)", "ALTER TABLE u ADD b REAL NOT NULL DEFAULT 9007199254740993",
+                         "CREATE UNIQUE INDEX collides ON u(b)", "INSERT INTO u VALUES(2, 0, 9007199254740992)", "CREATE INDEX coll ON u(a + 1)")
+    image = node.get("/db/backup").body
+    wait_risen(switch(node, RQLITED))
+    for change in lambda: None, lambda: switch(node, RQLITED), lambda: load(node, image):
+        change()
+        wait_until(lambda: "collides" in node.get("/status?key=store.sqlite3.wrong_indexes").text, "the index to be reported")
+        assert node.one(found % "") == node.one(found % "INDEXED BY collides") == 2
+        assert node.one("SELECT count(*) FROM (SELECT DISTINCT b FROM u)") == 1
+        for sql in "SELECT 1 IN (SELECT b FROM u)", "SELECT count(*) FROM u", "SELECT max(b) FROM u":
+            assert "collides" not in str(node.query("EXPLAIN QUERY PLAN " + sql))
+        assert "INDEX coll " in str(node.query("EXPLAIN QUERY PLAN SELECT * FROM u WHERE a + 1 = 2"))
+        db = Connection(node)
+        assert db.run("BEGIN", "CREATE TABLE logged AS " + found % "", "SELECT * FROM logged") == [[1]]
+        db.run("COMMIT")
+        node.execute("DROP TABLE logged")
+    node.execute("DROP INDEX collides", "DELETE FROM u WHERE a = 2", "CREATE UNIQUE INDEX collides ON u(b)")
+    assert "collides" in str(node.query("EXPLAIN QUERY PLAN " + found % ""))
 
 
 def test_a_rebuild_that_does_not_fit_withholds_only_version_25(node, previous_release, small_disk):  # noqa: F811 (fixture)
