@@ -1011,10 +1011,11 @@ static void dump_put_sequence(struct dump *d)
 
     if (dump_has_table(d, "sqlite_sequence"))
         s = dump_prepare(
-            d, "SELECT name, max(sql), max(sql IS NULL) FROM"
-               " (SELECT name, NULL AS sql FROM sqlite_sequence WHERE name<>''"
-               "  UNION ALL SELECT name, sql FROM sqlite_schema WHERE type='table'"
-               "  AND rootpage<>0 AND sql LIKE '%autoincrement%') GROUP BY name");
+            d,
+            "SELECT name, max(sql), max(sql IS NULL), group_concat(id) FROM"
+            " (SELECT name, NULL AS sql, rowid AS id FROM sqlite_sequence WHERE name<>''"
+            "  UNION ALL SELECT name, sql, NULL FROM sqlite_schema WHERE type='table'"
+            "  AND rootpage<>0 AND sql LIKE '%autoincrement%') GROUP BY name");
     while (s && !d->error && sqlite3_step(s) == SQLITE_ROW) {
         const char *name = (const char *)sqlite3_column_text(s, 0);
 
@@ -1027,8 +1028,9 @@ static void dump_put_sequence(struct dump *d)
             dump_put(d, "CREATE TABLE \"for sqlite_sequence\"(id INTEGER PRIMARY KEY "
                         "AUTOINCREMENT);\nDROP TABLE \"for sqlite_sequence\";\n");
         any = true;
-        char *select =
-            sqlite3_mprintf("SELECT name, seq FROM sqlite_sequence WHERE name=%Q", name);
+        char *select = sqlite3_mprintf(
+            "SELECT name, seq FROM sqlite_sequence WHERE rowid IN (%s) AND name=%Q",
+            sqlite3_column_text(s, 3), name);
         dump_put(d, "DELETE FROM \"sqlite_sequence\" WHERE name=");
         dump_put_quoted(d, name, strlen(name));
         dump_put(d, ";\n");

@@ -327,15 +327,18 @@ static uint64_t digits_any_row(sqlite3_stmt *s)
 static int digits_look_at_hidden(const struct digits_host *host, const char *table,
                                  bool fts5, enum digits_found *found)
 {
-    bool any;
-    int rc = host->run(
-        host->arg,
-        sqlite3_mprintf("SELECT 1 FROM main.sqlite_schema WHERE type IN ('view', 'table')"
-                        " AND (instr(lower(sql), 'json') OR instr(lower(sql), 'quote'))"
-                        " AND lower(sql) GLOB '*[^a-z_]as[^a-z_]*'"),
-        digits_any_row, &any);
+    static const char hiding[] =
+        "SELECT 1 FROM main.sqlite_schema WHERE type IN ('view', 'table')"
+        " AND (instr(lower(sql), 'json') OR instr(lower(sql), 'quote'))"
+        " AND lower(sql) GLOB '*[^a-z_]as[^a-z_]*'";
+    struct digits_schema once = {0}, *schema = host->schema ? host->schema : &once;
+    int rc = schema->is_known ? SQLITE_OK
+                              : host->run(host->arg, sqlite3_mprintf(hiding),
+                                          digits_any_row, &schema->may_hide_numbers);
 
-    if (rc == SQLITE_OK && any) rc = digits_command(host, table, "integrity-check", fts5);
+    schema->is_known = rc == SQLITE_OK;
+    if (rc == SQLITE_OK && schema->may_hide_numbers)
+        rc = digits_command(host, table, "integrity-check", fts5);
     if (rc == SQLITE_CORRUPT_VTAB) *found = DIGITS_IN_DOUBT;
     return rc;
 }

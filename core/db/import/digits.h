@@ -24,6 +24,10 @@ struct logger;
 /* STRAY: it has a row that the table with its texts has not. */
 enum digits_found { DIGITS_FIT, DIGITS_MENDED, DIGITS_IN_DOUBT, DIGITS_STRAY };
 
+struct digits_schema {
+    bool is_known, may_hide_numbers;
+};
+
 struct digits_host {
     sqlite3 *sqlite;
     void *arg;
@@ -31,6 +35,8 @@ struct digits_host {
      * wanted: then *any. */
     int (*run)(void *arg, char *sql, uint64_t (*wanted)(sqlite3_stmt *s), bool *any);
     int (*exec)(void *arg, const char *sql); /* savepoints, and what changes the schema */
+    /* Where digits_mend() remembers its look at the schema. NULL if the schema may change. */
+    struct digits_schema *schema;
 };
 
 /* Does the virtual table that was made so, by that module, keep all of its texts? */

@@ -327,7 +327,7 @@ static int proof_exec_for_digits(void *arg, const char *sql)
 int proof_mend_digits(struct db_conn *c, const char *table, enum digits_found *found)
 {
     const struct digits_host host = {c->sqlite, c, proof_run_for_digits,
-                                     proof_exec_for_digits};
+                                     proof_exec_for_digits, NULL};
     sqlite3_stmt *s = NULL;
     int rc = proof_find_made(c, table, &s);
     char *made =

@@ -22,6 +22,9 @@ static const struct {
 
 enum part { PART_KEY, PART_ROWID, PART_COLUMN, PART_LAYOUT };
 
+#define SUFFIXES                                                                         \
+    "('_data','_idx','_segments','_segdir','_stat','_node','_parent','_rowid')"
+
 /* The parts of table ?1, each with a name. A key also has its column and collation. A column also
  * has whether its default calls a function, and whether it is in a foreign key. */
 static const char PARTS[] =
@@ -33,8 +36,9 @@ static const char PARTS[] =
     "name IN (SELECT \"from\" FROM pragma_foreign_key_list(?1)) "
     "FROM pragma_table_xinfo(?1) WHERE hidden<>2 "
     "UNION ALL SELECT 3, name, 0, 0 FROM sqlite_schema WHERE type='table' AND rootpage=0 "
-    "AND substr(?1,1,length(name))=name AND substr(?1,length(name)+1) IN "
-    "('_data','_idx','_segments','_segdir','_stat','_node','_parent','_rowid')";
+    "AND substr(?1,1,length(name))=name AND substr(?1,length(name)+1) IN " SUFFIXES
+    /* This does not depend on the row, and so spares other tables the scan. */
+    " AND substr(?1,length(rtrim(?1,'abcdefghijklmnopqrstuvwxyz'))) IN " SUFFIXES;
 
 static void rows_add_part(struct rows *r, sqlite3_stmt *s, sqlite3_str *list,
                           sqlite3_str *where)
