@@ -42,6 +42,8 @@ struct client {
     bool cancelling; /* only a second Ctrl-C ends the wait for it */
     bool pings;      /* while it waits, to leave a frozen node */
     bool left_frozen;
+    bool probing;           /* credentials are withheld */
+    const char *plain_host; /* of hosts, the last that has answered without TLS */
     uint64_t timeout_ms;
     char *no_proxy; /* owned */
     CURLM *multi;   /* owned; keeps the connections */
@@ -470,7 +472,7 @@ static void client_set_common(struct exchange *x)
         else if (!x->request->no_timeout)
             curl_easy_setopt(c->easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     }
-    if (*c->credentials) {
+    if (*c->credentials && !c->probing) {
         curl_easy_setopt(c->easy, CURLOPT_HTTPAUTH, (long)CURLAUTH_BASIC);
         curl_easy_setopt(c->easy, CURLOPT_USERPWD, c->credentials);
         /* The leader that we are redirected to wants to know as well who asks. */
@@ -596,7 +598,7 @@ static bool client_send_cancel(const struct client *c)
 static bool client_keeps_waiting(struct client *c)
 {
     if (!cancel_wished()) return true;
-    if (!c->cancelling && *c->tag && client_has_sent_body(c)) {
+    if (!c->cancelling && !c->probing && *c->tag && client_has_sent_body(c)) {
         if (isatty(STDERR_FILENO))
             fputs("\r\033[KCancelling; press Ctrl-C again to stop waiting\n", stderr);
         c->cancelling = client_send_cancel(c);
@@ -816,6 +818,33 @@ static enum err client_unknown_outcome(const struct client *c,
                    "%.400s: nobody knows whether it was carried out", cause);
 }
 
+/* Without TLS, credentials go only to a host that has answered in plain HTTP. rqlite, nginx
+ * and Apache all name HTTPS in their refusal on a TLS port. */
+static enum err client_probe_target(struct client *c, struct why *why)
+{
+    const char *host = c->hosts[c->target];
+    const struct client_request request = {.method = "GET"};
+    struct client_reply reply = {0};
+    enum fate fate = FATE_NONE;
+    char *url = NULL;
+
+    if (!*c->credentials || strcmp(c->scheme, "http") != 0 || c->plain_host == host)
+        return ERR_OK;
+    if (asprintf(&url, "http://%s%sreadyz?noleader", host, c->prefix) < 0)
+        return why_set(why, ERR_NOMEM, "out of memory");
+    buf_init(&reply.body, 0);
+    c->probing = true;
+    enum err e = client_send_to(c, url, &request, &reply, &fate, why);
+
+    c->probing = false;
+    if (!e && reply.status == 400 && strstr((const char *)reply.body.data, "HTTPS"))
+        e = why_set(why, ERR_INVALID, "%s expects HTTPS: add -s https", host);
+    if (!e) c->plain_host = host;
+    client_reply_fini(&reply);
+    free(url);
+    return e;
+}
+
 /* Send to the target host's current address. */
 static enum err client_send_to_target(struct client *c,
                                       const struct client_request *request,
@@ -825,14 +854,15 @@ static enum err client_send_to_target(struct client *c,
     const char *tag_key = strchr(request->path, '?') ? "&tag=" : "?tag=";
     enum fate fate = FATE_NONE;
     char *url = NULL;
+    enum err e = client_probe_target(c, why);
 
+    if (e) return e;
     if (asprintf(&url, "%s://%s%s%s%s%s%s", c->scheme, c->hosts[c->target], c->prefix,
                  request->path,
                  *worst && request->retry_suffix ? request->retry_suffix : "",
                  *c->tag ? tag_key : "", c->tag) < 0)
         return why_set(why, ERR_NOMEM, "out of memory");
-    enum err e = client_send_to(c, url, request, reply, &fate, why);
-
+    e = client_send_to(c, url, request, reply, &fate, why);
     free(url);
     /* A cancelled request must not start again on another host. */
     if (e && *c->tag) c->cancelling = false;

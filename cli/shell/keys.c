@@ -90,7 +90,7 @@ void keys_end(struct session *s)
     if (session_has_connection(s)) {
         if (gave_up || s->typed || s->goes_on) return;
         if ((k.said > 0 || k.did_more) && !k.did_work)
-            settings_publish(s, keys_are_for_all(&k) ? k.wish : KEYS_AS_THEY_ARE);
+            settings_end_lone_run(s, keys_are_for_all(&k) ? k.wish : KEYS_AS_THEY_ARE);
         else if (k.said > 0 && !k.said_off && k.wrote)
             keys_warn_of_end(s);
     } else if (k.wish == KEYS_OFF && k.went_on && s->enforces_keys) {

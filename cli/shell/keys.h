@@ -3,7 +3,7 @@
  * keys: what a script says of foreign keys.
  *
  * On a connection the PRAGMA is sent, and waits in wish only while earlier writes are buffered.
- * Only a run of the shell that consists of nothing but settings changes the cluster's.
+ * Only a run of the shell that consists of nothing but settings can turn them on for the cluster.
  *
  * rqlite has one setting for all clients. It receives each PRAGMA, and ON after a script that
  * turned enforced keys off for its own statements.

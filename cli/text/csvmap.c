@@ -8,15 +8,27 @@
 
 enum { CSVMAP_COLUMNS_MAX = 32767 }; /* SQLite's hard limit */
 
-/* DATE and BOOLEAN have numeric affinity too, but commonly hold text. */
-static bool csvmap_is_numeric_type(const char *type)
+static bool csvmap_is_one_of(const char *word, size_t len, const char *const *words)
 {
-    static const char *const PARTS[] = {"INT",     "REAL",   "FLOA",    "DOUB",
-                                        "NUMERIC", "NUMBER", "DECIMAL", "MONEY"};
-
-    for (size_t i = 0; type && i < sizeof PARTS / sizeof *PARTS; i++)
-        if (strstr(type, PARTS[i])) return true;
+    for (; *words; words++)
+        if (strlen(*words) == len && memcmp(*words, word, len) == 0) return true;
     return false;
+}
+
+/* By the type's first word, without its size. POINT, INTERVAL, DATE and BOOLEAN have a
+ * numeric affinity too, but commonly hold text. */
+static void csvmap_classify(struct csvmap_column *column, const char *type)
+{
+    static const char *const INTEGERS[] = {"INT",      "INTEGER",   "TINYINT",
+                                           "SMALLINT", "MEDIUMINT", "BIGINT",
+                                           "UINT",     "UNSIGNED",  NULL};
+    static const char *const OTHERS[] = {"REAL",   "FLOAT",   "DOUBLE", "NUMERIC",
+                                         "NUMBER", "DECIMAL", "MONEY",  NULL};
+    size_t len = strcspn(type, " \t\r\n(");
+
+    while (len > 0 && isdigit((unsigned char)type[len - 1])) len--;
+    column->integer = csvmap_is_one_of(type, len, INTEGERS);
+    column->numeric = column->integer || csvmap_is_one_of(type, len, OTHERS);
 }
 
 static const char *csvmap_text_at(const json_t *array, size_t i)
@@ -36,8 +48,7 @@ bool csvmap_init(struct csvmap *map, const json_t *table_info)
         const json_t *column = json_array_get(table_info, i);
 
         map->columns[i].name = csvmap_text_at(column, 0);
-        map->columns[i].numeric = csvmap_is_numeric_type(csvmap_text_at(column, 1));
-        map->columns[i].integer = strstr(csvmap_text_at(column, 1), "INT") != NULL;
+        csvmap_classify(&map->columns[i], csvmap_text_at(column, 1));
     }
     return map->columns != NULL;
 }
@@ -138,7 +149,8 @@ bool csvmap_is_number(const char *text, size_t len)
     return digits > 0 && text == end;
 }
 
-bool csvmap_may_be_grouped(const char *text, size_t len)
+/* Could the point in this number be a thousands separator, as in 1.500? */
+static bool csvmap_may_be_grouped(const char *text, size_t len)
 {
     const char *end = text + len;
 
@@ -151,7 +163,8 @@ bool csvmap_may_be_grouped(const char *text, size_t len)
     return digits == 3 && text == end;
 }
 
-bool csvmap_has_decimal_comma(const char *text, size_t len)
+/* Is this a number like 2,5 or 1.234,50? In 1,500 the comma may separate thousands. */
+static bool csvmap_has_decimal_comma(const char *text, size_t len)
 {
     const char *end = text + len;
 
@@ -161,6 +174,43 @@ bool csvmap_has_decimal_comma(const char *text, size_t len)
     size_t digits = csvmap_skip(&text, end, "0123456789", len);
     csvmap_skip(&text, end, " ", len);
     return digits > 0 && digits != 3 && text == end;
+}
+
+void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t len,
+                      size_t line)
+{
+    if (index >= map->n) return;
+    struct csvmap_column *column = &map->columns[index];
+
+    map->has_decimal_commas |= csvmap_has_decimal_comma(text, len);
+    if (!column->numeric) return;
+    if (!csvmap_is_number(text, len))
+        csvmap_count(&column->text, line);
+    else if (csvmap_may_be_grouped(text, len))
+        csvmap_count(&column->grouped, line);
+    else
+        column->has_decimal_point |= memchr(text, '.', len) != NULL;
+}
+
+enum err csvmap_check_numbers(const struct csvmap *map, struct why *why)
+{
+    for (size_t i = 0; i < map->n; i++) {
+        const struct csvmap_column *c = &map->columns[i];
+
+        if (c->text.count > 0)
+            return why_set(why, ERR_INVALID,
+                           "line %zu has text for the numeric column \"%.40s\"; write "
+                           "numbers like 1234.5, name a word for missing ones with "
+                           ".nullvalue, or import into a new table",
+                           c->text.first_line, c->name);
+        if (c->grouped.count > 0 && !c->has_decimal_point &&
+            (c->integer || map->has_decimal_commas))
+            return why_set(why, ERR_INVALID,
+                           "line %zu has a number like 1.500 for the column \"%.40s\", "
+                           "whose point may separate thousands; write 1500 or 1.5",
+                           c->grouped.first_line, c->name);
+    }
+    return ERR_OK;
 }
 
 bool csvmap_is_total(const char *text, size_t len)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Maps the fields of a CSV file to table columns and counts suspicious values. Pure.
+ * Maps the fields of a CSV file to table columns and checks their numbers. Pure.
  */
 #ifndef CLI_TEXT_CSVMAP_H
 #define CLI_TEXT_CSVMAP_H
@@ -9,20 +9,24 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "core/base/err.h"
+
 struct csvmap_tally {
     size_t count, first_line;
 };
 
 struct csvmap_column {
     const char *name; /* borrowed */
-    bool numeric, integer, rowid;
+    bool numeric, integer;
+    bool has_decimal_point;      /* in a number where it cannot separate thousands */
     struct csvmap_tally text;    /* values of a numeric column that are not numbers */
-    struct csvmap_tally grouped; /* see csvmap_may_be_grouped() */
+    struct csvmap_tally grouped; /* numbers like 1.500 */
 };
 
 struct csvmap {
     struct csvmap_column *columns; /* owned; in the order of the file's fields */
     size_t n;
+    bool has_decimal_commas; /* in any column */
 };
 
 /* How a record compares with the column names. */
@@ -50,11 +54,12 @@ void csvmap_select(struct csvmap *map, const json_t *header);
 /* Would SQLite's numeric affinity convert this text? */
 bool csvmap_is_number(const char *text, size_t len);
 
-/* Could the point in this number be a thousands separator, as in 1.500? */
-bool csvmap_may_be_grouped(const char *text, size_t len);
+/* Record a value other than NULL for csvmap_check_numbers(). */
+void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t len,
+                      size_t line);
 
-/* Is this a number like 2,5 or 1.234,50? In 1,500 the comma may separate thousands. */
-bool csvmap_has_decimal_comma(const char *text, size_t len);
+/* Fails if a numeric column would store a value as text, or as another number. */
+enum err csvmap_check_numbers(const struct csvmap *map, struct why *why);
 
 /* Is this the label that a spreadsheet gives a row of sums? */
 bool csvmap_is_total(const char *text, size_t len);

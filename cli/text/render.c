@@ -510,6 +510,15 @@ static void render_append_csv_field(struct table *t, const char *text, size_t le
     buf_append_u8(out, '"');
 }
 
+/* Readers skip a blank line, and .import refuses one of bare separators. So a row that began
+ * at `start` and has nothing else ends with a quoted field. */
+static void render_quote_empty_row(struct table *t, size_t column, size_t start)
+{
+    if (column + 1 == t->n_columns &&
+        t->out->len - start == column * strlen(render_separator(t->style)))
+        buf_append_str(t->out, "\"\"");
+}
+
 static void render_table_csv(struct table *t)
 {
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
@@ -520,7 +529,7 @@ static void render_table_csv(struct table *t)
         render_end_field(t, c);
     }
     for (size_t r = 0; r < t->n_rows; r++) {
-        for (size_t c = 0; c < t->n_columns; c++) {
+        for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
             const struct buf *cell = render_table_cell(t, r, c, null_text);
             const json_t *value = render_table_at(t, r, c);
             /* What reads like NULL is no NULL. */
@@ -533,6 +542,8 @@ static void render_table_csv(struct table *t)
                 render_append_csv_field(t, (const char *)cell->data, cell->len, alike);
             else
                 buf_append(t->out, cell->data, cell->len);
+            /* .import reads a quoted field as text, so NULLs keep their separators. */
+            if (c == 0 || json_is_string(value)) render_quote_empty_row(t, c, start);
             render_end_field(t, c);
         }
     }
@@ -550,13 +561,14 @@ static bool render_is_formula(const json_t *value)
 static void render_table_spreadsheet(struct table *t)
 {
     for (size_t r = t->style->no_headers; r <= t->n_rows; r++) {
-        for (size_t c = 0; c < t->n_columns; c++) {
+        for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
             buf_clear(&t->cell);
             if (render_is_formula(r == 0 ? json_array_get(t->columns, c)
                                          : render_table_at(t, r - 1, c)))
                 buf_append_u8(&t->cell, '\'');
             render_add_name_or_cell(t, r, c, "");
             render_append_csv_field(t, (const char *)t->cell.data, t->cell.len, false);
+            render_quote_empty_row(t, c, start);
             render_end_field(t, c);
         }
     }

@@ -399,6 +399,22 @@ def test_redirects_keep_method_body_and_credentials(fake):
     assert request.headers["Authorization"] == "Basic " + base64.b64encode(b"bob:a:b").decode()
 
 
+def test_a_password_is_not_sent_in_plain_text_to_a_tls_port(fake):
+    server = fake()
+    for path in "/status", "/readyz?noleader":
+        server.answers[("GET", path)] = (400, "Client sent an HTTP request to an HTTPS server.\n")
+    done = shell(*server.address, "-u", "bob:secret", ".tables")
+    assert done.returncode == 1 and "-s https" in done.stderr
+    assert server.requests and not any("Authorization" in request.headers for request in server.requests)
+
+
+@pytest.mark.parametrize("flag", ["-i", "-c", "-d", "-k"])
+def test_a_tls_flag_selects_https(fake, flag):
+    server = fake()
+    done = shell(*server.address, flag, *([__file__] if flag != "-i" else []), "-t", "2s", ".tables")
+    assert done.returncode == 1 and server.requests == []
+
+
 def test_a_redirect_loop_is_an_error(fake):
     server = fake()
     server.answers[("POST", "/db/request")] = (301, "", {"Location": "/db/request"})

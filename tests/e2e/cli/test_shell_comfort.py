@@ -158,20 +158,18 @@ def test_restore_takes_carriage_returns_as_line_endings(server, tmp_path):
 
 def test_import_names_the_column_at_fault(server, tmp_path):
     server.execute("CREATE TABLE t(stock INTEGER, price REAL)")
-    for text, status, message in (("stock,price,note\n1,2,x\n", 1, 'unknown or repeated column "note"'),
-                                  ("stock;price\n1.500;2,5\n", 0, '"stock" received 1 value like 1.500')):
-        (tmp_path / "f.csv").write_text(text)
-        done = shell(*server.address, f".import {tmp_path}/f.csv t")
-        assert done.returncode == status and message in done.stderr
+    (tmp_path / "f.csv").write_text("stock,price,note\n1,2,x\n")
+    done = shell(*server.address, f".import {tmp_path}/f.csv t")
+    assert done.returncode == 1 and 'unknown or repeated column "note"' in done.stderr
 
 
-def test_import_warns_of_thousands_points_with_any_separator(server, tmp_path):
+def test_import_refuses_thousands_points_with_any_separator(server, tmp_path):
     server.execute("CREATE TABLE t(stock INTEGER, price REAL)")
-    for text, columns in (("stock\tprice\n1.500\t2\n", ["stock"]), ("stock;price\n1;1.500 \n", ["price"]),
-                          ('stock,price\n1,1.500\n2,"2,5"\n', ["price"]), ('stock,price\n"1,500",1.500\n', [])):
+    for text in "stock\tprice\n1.500\t2\n", "stock;price\n1.500 ;1\n", "1.500,2\n":
         (tmp_path / "f.csv").write_text(text)
         done = shell(*server.address, f".import {tmp_path}/f.csv t")
-        assert (done.returncode, re.findall(r'"(\w+)" received 1 value like', done.stderr)) == (0, columns), text
+        assert done.returncode == 1 and 'like 1.500 for the column "stock"' in done.stderr, text
+    assert server.query("SELECT * FROM t") == []
 
 
 def test_import_advises_a_skip_that_works(server, tmp_path):

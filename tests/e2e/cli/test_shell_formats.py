@@ -38,21 +38,58 @@ def test_import_refusal_names_the_cause(server, tmp_path):
         ("name,id,\ntea,1,x\n", "", "header does not name"), ("1,tea,2".encode("utf-16-le"), "", "UTF-16"),
         (b"PK\3\4", "", "spreadsheet"), ("sep=;\na;b;c\n1;tea;2\n", "", "--skip 2"),
         ("2024,,\nid,name,unit_price\n1,tea,2\n", "", "line 2 has the column names"),
-        ("id,name\nx,tea\n", "", 'column "id"'),
+        ("id,name\nx,tea\n", "", 'column "id"'), ("id\tname\tunit_price\tnote\n1\ttea\t2\tx\n", "", 'column "note"'),
     ]:
         out = run_import(server, tmp_path / "f", content, options)
         assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
 
 
-def test_import_warns_of_suspicious_rows(server, tmp_path):
-    for content, table, warning in [
-        ("name;unit_price\na;-1.5e3\nb;12,50\nc;\nd;$5\ne;NULL\n", "t", '"unit_price" received 3 text values, first on line 3'),
-        ("Prices,\nname,n\ntea,1\n", "new", "--skip 1"), ("Prices\nname;n\ntea;1\n", "new", "only one column"),
-        ("tea,1\nrye,2\n", "new", "no header"), ("a,b\n1,2\na,b\n", "new", "repeating the header, first on line 3"),
-        ("a,b\n1,2\n,\n", "new", "only empty values"), ("a, b\n1, x\n", "new", "spaces around"),
-        ("a,b\nx,1\nTotal,1\n", "new", "total, first on line 3"), ("a,b\n,kg\nx,1\ny,2\n", "new", "units"),
+def test_import_refuses_numbers_that_a_column_would_misread(server, tmp_path):
+    for content, cause in [
+        ("name;unit_price\na;-1.5e3\nb;12,50\n", 'line 3 has text for the numeric column "unit_price"'),
+        ('name,unit_price\ntea,"1,250.00"\n', "line 2 has text"), ("name,unit_price\ntea,$4.50\n", "line 2 has text"),
+        ("name,unit_price\ntea,n/a\n", ".nullvalue"), ("id;name\n1.000;tea\n", 'like 1.500 for the column "id"'),
+        ("name;unit_price\n2,5;1.500\n", 'like 1.500 for the column "unit_price"'),
     ]:
-        out = run_import(server, tmp_path / "f", content, table=table)
+        out = run_import(server, tmp_path / "f", content)
+        assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
+
+
+def test_import_reads_numbers_that_are_not_ambiguous(server, tmp_path):
+    server.execute("CREATE TABLE u(price DECIMAL(9,3), n INT8, at POINT, every INTERVAL)")
+    (tmp_path / "f").write_text('1.125;12.000;1 2;1 day\n;0.000;;\n ;;;\n')
+    assert shell(*server.address, f".import {tmp_path}/f u").stderr == ""
+    assert server.query("SELECT * FROM u") == [[1.125, 12, "1 2", "1 day"], [None, 0, "", ""], [None, None, "", ""]]
+
+
+NOT_DATA = [
+    ("Prices,\nname,n\ntea,1\n", "--skip 1"), ("Prices,,\n,,\na,b,c\n1,2,3\n", "--skip 2"),
+    ("a,b\n1,2\na,b\n", "line 3 repeats the header"), ("a,b\n1,2\n,\n", "line 3 has only separators"),
+    ("a, b\n1, x\n", "a space after each separator"), ("a,b\nx,1\ny,2.5\nTotal,3.5\n", "line 4 is the total"),
+    ("a,b\n,kg\nx,1\ny,2\n", "line 2 seems to hold units")]
+
+
+def test_import_refuses_rows_that_are_not_data_unless_told(server, tmp_path):
+    for content, cause in NOT_DATA:
+        out = run_import(server, tmp_path / "f", content, table="new")
+        assert cause in out and server.query("SELECT * FROM pragma_table_info('new')") == [], (content, out)
+        out = run_import(server, tmp_path / "f", content, "--positional", table="new")
+        assert server.one("SELECT count(*) FROM new") == content.count("\n") - 1, (content, out)
+
+
+def test_import_keeps_rows_that_only_resemble_those(server, tmp_path):
+    for content, rows in [
+        ("a,b\nShell,1\nTotal,7\n", [["Shell", "1"], ["Total", "7"]]), (",a\n0,x\n", [["0", "x"]]), ('a,b\n"",""\n', [["", ""]]),
+        ("a,b\n1, x\n2,y\n", [["1", " x"], ["2", "y"]]), ("a,b,\n1,x,\n", [["1", "x"]]), ("a,b,\n1,x,\n2,y,z\n", [["1", "x", ""], ["2", "y", "z"]]),
+        ("a,b\n,x\n1,y\n2,z\n", [["", "x"], ["1", "y"], ["2", "z"]]),
+    ]:
+        out = run_import(server, tmp_path / "f", content, table="new")
+        assert server.query("SELECT * FROM new") == rows, (content, out)
+
+
+def test_import_warns_of_a_doubtful_header(server, tmp_path):
+    for content, warning in ("Prices\nname;n\ntea;1\n", "only one column"), ("tea,1\nrye,2\n", "no header"):
+        out = run_import(server, tmp_path / "f", content, table="new")
         assert warning in out.partition("Warning: ")[2], (content, out)
 
 
@@ -115,6 +152,12 @@ def test_spreadsheet_mode_writes_no_formulas(server, tmp_path):
     assert (tmp_path / "f").read_text(encoding="utf-8") == "\ufeff" + rows
 
 
+def test_an_empty_row_is_no_blank_line(server):
+    for setup, query, row in [(".mode spreadsheet", "NULL", '""'), (".mode csv", "''", '""'), (".mode csv\n.nullvalue ''", "NULL", '""'),
+                              (".mode csv", "'', ''", ',""'), (".mode csv", "1, ''", "1,")]:
+        assert commands(server, setup, f"SELECT {query};").splitlines()[1:] == [row], (setup, query)
+
+
 def test_blob_output_warns_and_the_script_continues(server, tmp_path):
     for mode in "list", "csv":
         done = shell(*server.address, f".mode {mode}", "SELECT x'00ff'", f"CREATE TABLE {mode}(a)")
@@ -128,9 +171,9 @@ def test_import_takes_doubled_carriage_returns(server, tmp_path):
     assert server.query("SELECT b FROM new") == [["tea"], ["rye\r"]]
 
 
-def test_import_warns_of_concatenated_files_with_byte_order_marks(server, tmp_path):
+def test_import_refuses_concatenated_files_with_byte_order_marks(server, tmp_path):
     for table in "t", "new":
-        assert "repeating the header" in run_import(server, tmp_path / "f", '\ufeff"name",unit_price\ntea,1\n' * 2, table=table)
+        assert "repeats the header" in run_import(server, tmp_path / "f", '\ufeff"name",unit_price\ntea,1\n' * 2, table=table)
 
 
 def test_file_option_converts_utf16(server, tmp_path):

@@ -632,8 +632,6 @@ def test_a_dump_leaves_foreign_keys_enforced(node, tmp_path):
         assert status == again, out
         answer = node.execute("INSERT INTO c VALUES(7)", errors=True)
         assert answer == [{"error": "FOREIGN KEY constraint failed"}]
-    assert script(node, "PRAGMA foreign_keys=OFF;\n")[0] == 0  # who says only this means it
-    assert node.execute("INSERT INTO c VALUES(7)")[0]["rows_affected"] == 1
 
 
 def test_foreign_keys_are_off_for_the_script_alone(node, tmp_path):
@@ -1671,11 +1669,16 @@ def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, en
     assert script(table, f".backup {old}\n")[0] == 0
 
 
-def test_only_a_run_of_nothing_but_settings_changes_the_cluster(table):
-    text = "PRAGMA foreign_keys=ON;\nPRAGMA recursive_triggers=ON;\n"
-    for more, value in ("DELETE FROM t;\n", 0), ("", 1):
-        assert shell(*table.address, stdin=text + more).stderr == ""
-        assert table.query("SELECT * FROM pragma_foreign_keys, pragma_recursive_triggers") == [[value, value]]
+def test_only_a_lone_foreign_keys_on_changes_the_cluster(table):
+    def settings():
+        return table.query("SELECT * FROM pragma_foreign_keys, pragma_recursive_triggers, pragma_ignore_check_constraints")[0]
+
+    assert shell(*table.address, stdin="PRAGMA foreign_keys=ON;\nPRAGMA recursive_triggers=ON;\nDELETE FROM t;\n").stderr == ""
+    assert settings() == [0, 0, 0]
+    assert shell(*table.address, "PRAGMA foreign_keys=ON").returncode == 0 and settings() == [1, 0, 0]
+    for pragma in "foreign_keys=OFF", "ignore_check_constraints=ON", "recursive_triggers=ON":
+        for done in shell(*table.address, f"PRAGMA {pragma}"), shell(*table.address, stdin=f"PRAGMA {pragma};\n"):
+            assert done.returncode == 1 and "same run" in done.stderr and settings() == [1, 0, 0], pragma
 
 
 def test_the_begin_of_other_databases_ends_a_script(table):
