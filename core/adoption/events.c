@@ -4,11 +4,11 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
-#include <zlib.h>
 
 #include "core/adoption/bolt.h"
 #include "core/adoption/fence.h"
 #include "core/base/buf.h"
+#include "core/base/gzip.h"
 
 static enum err events_visit_file(const char *path, const char *bucket, bolt_visit visit,
                                   void *arg, struct why *why)
@@ -25,24 +25,6 @@ static enum err events_visit_file(const char *path, const char *bucket, bolt_vis
     return e;
 }
 
-static enum err events_inflate(struct buf *out, struct bolt_bytes in, struct why *why)
-{
-    enum { PIECE_BYTES = 64 << 10 };
-    z_stream z = {.next_in = (Bytef *)(uintptr_t)in.data, .avail_in = (uInt)in.len};
-    int rc = inflateInit2(&z, -MAX_WBITS);
-
-    while (rc == Z_OK && buf_reserve(out, PIECE_BYTES)) {
-        z.next_out = out->data + out->len;
-        z.avail_out = PIECE_BYTES;
-        rc = inflate(&z, Z_NO_FLUSH);
-        out->len += PIECE_BYTES - z.avail_out;
-    }
-    inflateEnd(&z);
-    if (buf_error(out) || rc == Z_MEM_ERROR)
-        return why_set(why, ERR_NOMEM, "out of memory");
-    return rc == Z_STREAM_END ? ERR_OK : why_set(why, ERR_CORRUPT, "a batch is corrupt");
-}
-
 /* The key is the last index in the batch, and the value its deflated request body. */
 static enum err events_visit_batch(void *arg, struct bolt_bytes key,
                                    struct bolt_bytes value, struct why *why)
@@ -52,9 +34,12 @@ static enum err events_visit_batch(void *arg, struct bolt_bytes key,
 
     if (bolt_number(key) == 0) return why_set(why, ERR_CORRUPT, "a key is corrupt");
     if (bolt_number(key) <= reader->after) return ERR_OK;
-    enum err e = events_inflate(&body, value, why);
+    enum err e = gzip_decompress_raw(&body, value.data, value.len);
 
-    if (!e) e = reader->take(reader, bolt_number(key), &body, why);
+    if (e)
+        e = why_set(why, e, e == ERR_CORRUPT ? "a batch is corrupt" : "out of memory");
+    else
+        e = reader->take(reader, bolt_number(key), &body, why);
     buf_fini(&body);
     return e;
 }

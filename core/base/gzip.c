@@ -100,12 +100,22 @@ enum err gzip_compress(struct buf *out, const uint8_t *data, size_t len)
     return e;
 }
 
-enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t len)
+static enum err gzip_inflate(struct buf *out, const uint8_t *data, size_t len, int bits)
 {
     z_stream z = {.next_in = (uint8_t *)data, .avail_in = (uInt)len};
 
-    if (inflateInit2(&z, MAX_WBITS + GZIP_WRAPPER) != Z_OK) return ERR_NOMEM;
+    if (inflateInit2(&z, bits) != Z_OK) return ERR_NOMEM;
     enum err e = gzip_run(&z, inflate, Z_NO_FLUSH, out);
     inflateEnd(&z);
     return e;
+}
+
+enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t len)
+{
+    return gzip_inflate(out, data, len, MAX_WBITS + GZIP_WRAPPER);
+}
+
+enum err gzip_decompress_raw(struct buf *out, const uint8_t *data, size_t len)
+{
+    return gzip_inflate(out, data, len, -MAX_WBITS);
 }

@@ -17,6 +17,8 @@
  * Returns ERR_CORRUPT, ERR_NOMEM, or the error of out, whose limit bounds the work. */
 MUST_USE enum err gzip_compress(struct buf *out, const uint8_t *data, size_t len);
 MUST_USE enum err gzip_decompress(struct buf *out, const uint8_t *data, size_t len);
+/* For DEFLATE data without gzip's header and checksum. */
+MUST_USE enum err gzip_decompress_raw(struct buf *out, const uint8_t *data, size_t len);
 
 struct gzip;
 

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "core/base/conn_settings.h"
-#include "core/db/sql/unused_temp.h"
+#include "core/cluster/connection/unused_temp.h"
 #include "gateway/common/build.h"
 #include "gateway/common/pack.h"
 #include "gateway/common/slow.h"

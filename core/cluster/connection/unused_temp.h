@@ -6,8 +6,8 @@
  *
  * It goes by names alone, so in doubt an object counts as used. Any thread.
  */
-#ifndef CORE_DB_SQL_UNUSED_TEMP_H
-#define CORE_DB_SQL_UNUSED_TEMP_H
+#ifndef CORE_CLUSTER_CONNECTION_UNUSED_TEMP_H
+#define CORE_CLUSTER_CONNECTION_UNUSED_TEMP_H
 
 #include "core/base/arena.h"
 #include "proto/command.pb-c.h"

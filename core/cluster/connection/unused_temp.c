@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/db/sql/unused_temp.h"
+#include "core/cluster/connection/unused_temp.h"
 
 #include <string.h>
 
