@@ -761,7 +761,8 @@ static void check_default_zone(struct host *h, const struct digest *d)
 {
     struct sim *w = h->w;
 
-    if (settings_zones(w) < SIM_ZONES_ALIKE || w->c.change || w->c.losses || w->forked)
+    if (settings_zones(w) < SIM_ZONES_ALIKE || w->stats.changes || w->stats.recovered ||
+        w->forked)
         return;
     if (d->zones_ended) sim_violated(w, "%s has rows of a zone that was replaced", h->id);
     if (settings_zones(w) == SIM_ZONES_ALIKE && !zones_of_reads(h->db))
