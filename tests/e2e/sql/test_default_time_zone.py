@@ -192,6 +192,15 @@ def test_a_rolling_upgrade_switches_after_the_last_voter_and_rolls_back(cluster,
 
 
 @pytest.mark.exhaustive
+def test_a_rolling_upgrade_may_add_the_flag_for_utc(cluster, previous_release):
+    start(cluster, BERLIN, BERLIN, BERLIN, program=previous_release)[1].write(TABLE)
+    for node in cluster.nodes:
+        node.stop().program = RQLITED
+        lead(cluster, node.start("-time-zone=UTC")).write(INSERT)
+    assert cluster.wait_same(f"SELECT local, {LOCAL} FROM t") == [[IN_UTC] * 2] * 3
+
+
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("flags, local", [([], IN_UTC), ([f"-time-zone={BERLIN}"], IN_BERLIN)], ids=["utc", "flag"])
 def test_a_sole_voter_rolls_back_with_a_stored_zone(node, previous_release, flags, local):
     node.program = previous_release
