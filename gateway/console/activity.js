@@ -14,7 +14,8 @@ const Activity = {
   sort: 'total_time',
   timer: 0,
   loading: new Map(), // section -> its latest request
-  denied: new Set(),
+  denied: new Map(), // section -> its refusal; asked again when the tab is opened
+  cancels: 0, // while there are any, the rows stay where they are, for a second click would hit another one
 
   begin() {
     $('top-head').append(...Object.entries(this.COUNTERS).map(([key, label]) => el('th.number', {scope: 'col', id: 'top-' + key},
@@ -31,20 +32,22 @@ const Activity = {
     if (current !== 'activity') return;
     this.timer = setTimeout(() => this.poll(false), this.POLL_MS);
     if (!opened && (document.hidden || !$('activity-auto').checked)) return;
+    if (opened) this.denied.clear();
     for (const section of Object.keys(this.DENIED))
       if (!this.loading.has(section) && !this.denied.has(section)) this.refresh(section);
   },
 
   async refresh(section) {
-    const response = ask({charts: 'metrics', running: 'db/activity', top: 'db/statements?limit=' + this.TOP + '&sort=' + this.sort}[section]);
+    const response = poll({charts: 'metrics', running: 'db/activity', top: 'db/statements?limit=' + this.TOP + '&sort=' + this.sort}[section]);
     this.loading.set(section, response);
     const body = await response.catch(e => e), note = $(section + '-note');
     if (this.loading.get(section) !== response) return;
     this.loading.delete(section);
-    if (body instanceof NotAllowed) this.denied.add(section);
+    if (section === 'running' && this.cancels > 0) return;
+    if (body instanceof NotAllowed) this.denied.set(section, body.isWrongPassword ? body.message : this.DENIED[section]);
     $(section).hidden = body instanceof Error;
     note.classList.toggle('error', body instanceof Error && !this.denied.has(section));
-    note.textContent = this.denied.has(section) ? this.DENIED[section] : body instanceof Error ? body.message : this[section](body);
+    note.textContent = this.denied.get(section) ?? (body instanceof Error ? body.message : this[section](body));
     $('running-scope').textContent = this.denied.has('top') ? 'your own statements only' : 'on all nodes';
   },
 
@@ -77,7 +80,7 @@ const Activity = {
     this.updateRows('running', activity, item => el('tr', {}, el('td.statement'),
       el('td', {'data-label': 'State'}), el('td.number', {'data-label': 'Elapsed'}), el('td', {'data-label': 'Kind'}),
       el('td', {'data-label': 'User'}, item.user || '–'), el('td', {'data-label': 'Node'}, item.node),
-      el('td.number', {}, el('button', {type: 'button', onclick: () => guarded(() => this.cancel(item.id))}, 'Cancel'))),
+      el('td.number', {}, el('button', {type: 'button', onclick: e => guarded(() => this.cancel(item.id, e.target))}, 'Cancel'))),
     (row, item) => {
       const [sql, state, elapsed, kind] = row.cells;
       if (sql.textContent !== item.sql) sql.replaceChildren(this.code(item.sql));
@@ -90,13 +93,18 @@ const Activity = {
     return warnings.length ? 'This list is incomplete: ' + warnings.join('; ') : activity.length ? '' : 'Nothing is running.';
   },
 
-  async cancel(id) {
+  async cancel(id, button) {
+    button.disabled = true;
+    this.cancels++;
     try {
       await ask('db/activity/' + encodeURIComponent(id), {method: 'DELETE'});
+      button.textContent = 'Cancelled';
+      Transaction.check();
     } catch (e) {
+      button.disabled = false;
       throw e.status === 404 ? new Error('Not cancelled: it has ended, or belongs to another user and you lack the leader-ops permission.') : e;
     } finally {
-      await this.refresh('running');
+      setTimeout(() => { this.cancels--; this.refresh('running'); }, DOUBLE_CLICK_MS);
     }
   },
 

@@ -5,7 +5,7 @@
 const Applications = {
   POLL_MS: 2000,
   QUERIES: [
-    'SELECT *, unixepoch() AS node_time FROM _rqlite_apps ORDER BY name', // version 1.2 lacks some columns
+    'SELECT *, unixepoch() AS node_time FROM _rqlite_apps ORDER BY name', // older launchers wrote fewer columns
     "SELECT app, name, pages * page_size AS bytes FROM _rqlite_files WHERE name <> '/' ORDER BY name",
     "SELECT app, serial AS record FROM _rqlite_terms WHERE token < 0 ORDER BY serial ->> 'number' DESC",
   ],

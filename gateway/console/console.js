@@ -2,6 +2,7 @@
 'use strict';
 
 const ROWS_SHOWN = 1000, RESULTS_SHOWN = 100, CELL_SHOWN = 2000, HISTORY_MAX = 50, POLL_MS = 5000, BLOB_MAX = 256 << 20;
+const DOUBLE_CLICK_MS = 1000;
 const $ = id => document.getElementById(id);
 
 /* el('td.null', {title: 'x'}, 'text', child): properties are set, not parsed. */
@@ -52,17 +53,13 @@ const unanswered = e => { throw e.name === 'AbortError' ? e : new Unanswered(); 
 /* The answer, if it is one to go on with. */
 async function request(path, {headers, ...options} = {}) {
   const r = await fetch(NODE + path, {cache: 'no-store', headers: {...BY_PAGE, ...headers}, ...options}).catch(unanswered);
-  if (r.status === 401 || r.status === 403) throw new NotAllowed();
+  if (r.status === 401 || r.status === 403) throw new NotAllowed(path, r.headers.get('X-Rqlite-Login'));
   if (!r.ok) throw new Refused((await r.text().catch(unanswered)).trim() || r.statusText, r.status);
   return r;
 }
 
 const ask = async (path, options) => (await request(path, options)).text().catch(unanswered);
 const askJson = async (path, options) => parseExact(await ask(path, options));
-
-class NotAllowed extends Error {
-  constructor() { super('Not allowed: this needs another user or permission.'); }
-}
 
 class Refused extends Error {
   constructor(text, status) {
@@ -110,17 +107,20 @@ function plainTable(caption, columns, rows) {
     el('tbody', {}, ...rows.map(r => el('tr', {}, ...r.map(v => el('td', {}, v instanceof Node ? v : String(v ?? '')))))));
 }
 
+/* Ends a cell that shows only the start of its value. */
+const showAll = whole => el('button.link.all', {type: 'button', 'aria-label': 'Show the whole value', onclick: e => e.target.parentNode.replaceChildren(...whole())});
+
 function cell(v, numeric) {
   if (v === null) return el('td.null' + (numeric ? '.number' : ''), {}, 'NULL');
   if (Array.isArray(v)) {
-    const shown = hex(v.slice(0, 48));
+    const label = el('span', {}, 'blob, ' + plural(v.length, 'byte'));
     return el('td.blob' + (v.length > 16 ? '.long' : ''), {title: 'A blob: its bytes in hexadecimal'},
-      el('span', {}, 'blob, ' + plural(v.length, 'byte')), shown + (v.length > 48 ? '…' : ''));
+      label, hex(v.slice(0, 48)), ...v.length > 48 ? ['…', showAll(() => [label, hex(v)])] : []);
   }
   if (typeof v === 'number' || v instanceof Digits) return el('td.number', {}, String(v));
   const s = String(v);
   if (s.length <= CELL_SHOWN) return el(s.length > 40 ? 'td.long' : 'td', {}, s);
-  return el('td.long', {}, s.slice(0, CELL_SHOWN), el('span.cut', {}, '… ' + plural(s.length, 'character') + ' in all'));
+  return el('td.long', {}, s.slice(0, CELL_SHOWN), el('span.cut', {}, '… ' + plural(s.length, 'character') + ' in all'), showAll(() => [s]));
 }
 
 /* Show so many things of n, and the next whenever the line is clicked that this gives. */
@@ -246,7 +246,7 @@ async function send(endpoint, params, statements, signal) {
   try {
     return await to(endpoint);
   } catch (e) {
-    if (!(e instanceof NotAllowed) || endpoint !== 'request') throw e;
+    if (!(e instanceof NotAllowed) || e.isWrongPassword || endpoint !== 'request') throw e;
     const mayRead = statements.some(sql => isQuery(sql) || /^PRAGMA$/i.test(firstWord(sql)));
     const written = mayRead ? null : await to('execute').catch(refusal => { if (!(refusal instanceof NotAllowed)) throw refusal; });
     if (written) return written;
@@ -509,10 +509,12 @@ async function run(button = '') {
     }
     const took = (performance.now() - begun) / 1000;
     const stays = !reads && all.some(r => r.error) ? await undo(false).then(text => text && '.' + text) : '';
+    const commits = statements.some(sql => controlOf(sql).kind === 'commit');
+    const committed = commits && !all.some(r => r.error) ? '; committed' : '';
     if (all.length === 0) $('results').replaceChildren();
     if (all.some(r => r.error)) $('outcome').className = 'outcome error';
     $('outcome').textContent = summary(all) + ' in ' + duration(time || took) +
-      (took > 2 * (time || took) + 0.05 ? ', ' + duration(took) + ' with the network' : '') + stays;
+      (took > 2 * (time || took) + 0.05 ? ', ' + duration(took) + ' with the network' : '') + committed + stays;
   } catch (e) {
     $('outcome').className = 'outcome error';
     $('outcome').textContent = outcomeOf(e, reads, all.length > 0 ? 'the rest' : 'it');
@@ -521,6 +523,7 @@ async function run(button = '') {
   } finally {
     if (intent.leavesOpen) Transaction.expectOpen();
     setRunning(null);
+    Transaction.identify(statements);
   }
   // As the leader has it: this node may not have applied the change yet.
   if (all.length > 0 && statements.some(sql => definesOnly(sql) || controlOf(sql).kind === 'commit')) Editor.learn('weak');
@@ -548,7 +551,7 @@ const Past = {
     try {
       const kept = JSON.parse(localStorage.getItem('rqlite-history'));
       this.known = kept !== null;
-      if (Array.isArray(kept)) this.list = kept.filter(s => typeof s === 'string').slice(0, HISTORY_MAX);
+      this.list = Array.isArray(kept) ? kept.filter(s => typeof s === 'string').slice(0, HISTORY_MAX) : [];
     } catch { /* none */ }
     this.show();
   },
@@ -568,36 +571,40 @@ const Past = {
 
 function remember(sql) {
   if (sql.length > 20000) return;
+  Past.load(); // another tab may have changed it
   Past.list = [sql, ...Past.list.filter(s => s !== sql)].slice(0, HISTORY_MAX);
   Past.save();
 }
 
 /* --- schema -------------------------------------------------------------------------------- */
 
-let schema = [];
+let schema = [], chosenTable = null;
 
 async function loadSchema() {
   const rows = await rowsOf("SELECT type, name, tbl_name, sql FROM sqlite_master " +
     "WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY type = 'view', name");
   schema = rows.map(([type, name, table, sql]) => ({type, name, table, sql}));
+  const chosen = schema.find(s => s.name === chosenTable && s.type !== 'trigger');
   listSchema();
+  if (chosen) await showTable(chosen);
+  else $('schema-detail').replaceChildren(el('p.muted.empty', {}, 'Choose a table.'));
 }
 
 function listSchema() {
   const wanted = $('schema-filter').value.toLowerCase();
-  const current = document.querySelector('#schema-list [aria-current=true]')?.dataset.name;
   const shown = schema.filter(s => (s.type === 'table' || s.type === 'view') && s.name.toLowerCase().includes(wanted));
   $('schema-list').replaceChildren(...shown.map(s => {
     const b = el('button', {type: 'button', onclick: () => guarded(() => showTable(s))}, s.name,
       s.type === 'view' ? el('span.badge', {}, 'view') : null);
     b.dataset.name = s.name;
-    b.setAttribute('aria-current', s.name === current);
+    b.setAttribute('aria-current', s.name === chosenTable);
     return el('li', {}, b);
   }));
   if (shown.length === 0) $('schema-list').append(el('li.muted.empty', {}, schema.length ? 'None of that name.' : 'No tables yet.'));
 }
 
 async function showTable(s) {
+  chosenTable = s.name;
   for (const b of $('schema-list').querySelectorAll('button')) b.setAttribute('aria-current', b.dataset.name === s.name);
   $('schema-detail').replaceChildren(); // what follows fails for a broken view
   const [columns, keys, indexes] = await Promise.all([
@@ -605,6 +612,7 @@ async function showTable(s) {
     rowsOf('SELECT "from", "table", "to", on_update, on_delete FROM pragma_foreign_key_list(?)', s.name),
     rowsOf('SELECT l.name, l."unique", l.origin, l.partial, group_concat(coalesce(i.name, \'(expression)\'), \', \') ' +
       'FROM pragma_index_list(?) l JOIN pragma_index_info(l.name) i GROUP BY l.seq ORDER BY l.seq', s.name)]);
+  if (chosenTable !== s.name) return;
   const keyIsRowid = !indexes.some(([, , origin]) => origin === 'pk'); // any other key takes NULL
   const count = el('span.muted');
   const out = [
@@ -642,238 +650,13 @@ function browse(name) {
   run();
 }
 
-/* --- nodes --------------------------------------------------------------------------------- */
-
-/* Entries that each peer has yet to confirm, as far as this node (the leader, then) knows. */
-function parseLags(metrics) {
-  const out = new Map();
-  for (const m of metrics.matchAll(/^rqlite_raft_peer_lag_entries\{peer="((?:[^"\\]|\\.)*)"\} (\d+)$/gm))
-    out.set(m[1].replace(/\\(.)/g, (_, c) => c === 'n' ? '\n' : c), Number(m[2]));
-  return out;
-}
-
-/* A follower knows only its own lease and the others' periods. */
-async function loadReadLeases() {
-  const {holders = []} = await askJson('status?key=store.read_lease').catch(() => ({}));
-  const rows = holders.map(h => [el('strong', {}, h.id), duration(h.period_seconds),
-    h.held === undefined ? 'known to the leader' : h.held ? 'in ' + duration(h.expires_in_seconds) : el('span.badge.bad', {}, 'expired'),
-    h.expiries ?? '–', h.commits ? duration(h.delay_seconds / h.commits) : '–']);
-  $('read-leases').replaceChildren(...rows.length ? [el('h2', {}, 'Read leases'), el('div.card.scroll', {},
-    plainTable('Read leases', ['Holder', 'Period', 'Expires', 'Expiries', 'Mean delay of a write'], rows))] : []);
-}
-
-async function loadNodes() {
-  const [{nodes}, lag] = await Promise.all([askJson('nodes?nonvoters&ver=2'), ask('metrics').then(parseLags).catch(() => new Map()), loadReadLeases()]);
-  const badge = (text, kind) => el('span.badge.' + kind, {}, text), unseen = nodes.some(n => n.leader) ? 'known to the leader' : '–';
-  $('nodes').replaceChildren(el('div.card.scroll', {}, plainTable('Nodes of the cluster',
-    ['Node', 'Role', 'Reachable', 'HTTP', 'Raft', 'Answers in', 'Behind', 'Version'],
-    nodes.map(n => [el('strong', {}, n.id),
-      n.leader ? badge('Leader', 'good') : n.voter ? badge('Voter', 'info') : badge('Read replica', 'warn'),
-      n.reachable ? badge('yes', 'good') : el('span', {}, badge('no', 'bad'), ' ', el('span.error', {}, n.error || '')),
-      n.api_addr && /^https?:/.test(n.api_addr) ? el('a', {href: n.api_addr + '/console/', rel: 'noreferrer'}, n.api_addr) : '–',
-      n.addr, n.reachable && n.time !== undefined ? duration(n.time) : '–',
-      n.leader ? '–' : lag.has(n.id) ? plural(lag.get(n.id), 'entry').replace('entrys', 'entries') : unseen,
-      n.version || '–']))));
-}
-
-/* --- status -------------------------------------------------------------------------------- */
-
-function figureCard(title, rows) {
-  return el('div.card', {}, el('h3', {}, title), el('dl', {},
-    ...rows.filter(([, v]) => v !== undefined && v !== null && v !== '').flatMap(([k, v]) => [el('dt', {}, k), el('dd', {}, String(v))])));
-}
-
-const CERTIFICATE_WARNING_DAYS = 21; // as in the node's log
-
-const number = v => typeof v === 'number' ? v.toLocaleString('en') : v;
-
-/* Why the node has no leader, by the last line of its checks: the one that failed. */
-async function whyNoLeader() {
-  try {
-    await ask('readyz');
-  } catch (e) {
-    if (!(e instanceof NotAllowed)) return e.message.split('\n').pop().replace(/^\[\+\]| \(503\)$/g, '');
-  }
-  return '';
-}
-
-/* The leader's view of the cluster, and this node's certificates and backups. */
-function healthCard(status) {
-  const health = status.store?.health || {}, spare = health.spare_voters;
-  const certificates = (status.certificates || []).filter(c => !c.obsolete).sort((a, b) => a.expires_unix - b.expires_unix);
-  const expiryDays = Math.min(health.certificate_seconds ?? Infinity, (certificates[0]?.expires_unix ?? Infinity) - Date.now() / 1000) / 86400;
-  const problems = [
-    health.split && 'The cluster is split: another one has the same members.',
-    spare <= 0 && health.voters > 1 && (spare < 0 ? 'Too few voters are healthy for writes.' : 'One more failure would stop writes.'),
-    ...[['missing_voters', 'Not responding'], ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock']]
-      .map(([key, text]) => health[key]?.length && text + ': node ' + health[key].join(', ') + '.'),
-    expiryDays < CERTIFICATE_WARNING_DAYS && (expiryDays > 0 ? 'A certificate expires soon.' : 'A certificate has expired.'),
-    status.auto_backups?.last_error && 'The last backup failed: ' + status.auto_backups.last_error,
-  ].filter(Boolean);
-  const card = figureCard('Health', [['Voters', health.voters ?? 'unknown without a leader'], ['Voters that can fail', spare && Math.max(spare, 0)],
-    ['First certificate expiry here', certificates[0]?.expires]]);
-  card.append(...problems.map(text => el('p.error', {}, text)));
-  return card;
-}
-
-async function loadStatus() {
-  const text = await ask('status?pretty');
-  const s = parseExact(text), store = s.store || {}, raft = store.raft || {}, db = store.sqlite3 || {};
-  const pool = (db.conn_pool_stats || {}).ro || {}, leader = (store.leader || {}).node_id;
-  const why = leader ? '' : await whyNoLeader();
-  const own = /\bforeign_keys=(\d)/.exec(Connection.settings);
-  $('figures').replaceChildren(
-    healthCard(s),
-    figureCard('Node', [['ID', store.node_id], ['Up since', s.node && new Date(s.node.start_time).toLocaleString()], ['Up for', s.node && s.node.uptime.replace(/\.\d+s$/, 's')],
-      ['Version', s.build.version], ['Host', s.os.hostname], ['Threads', s.runtime.num_goroutine]]),
-    figureCard('Raft', [['State', raft.state], ['Term', number(raft.term)], ['Leader', leader || 'none'], ['Why none', why],
-      ['Committed', number(raft.commit_index)], ['Applied', number(raft.applied_index)],
-      ['Last contact', raft.state === 'Leader' ? 'leader itself' : raft.last_contact], ['Other voters', raft.num_peers],
-      ['Read lease', store.read_lease?.period_seconds ? store.read_lease.reason || 'held' : '']]),
-    figureCard('Database', [['Where', db.path === ':memory:' ? 'in memory' : db.path], ['Size', db.db_size === undefined ? '' : size(db.db_size)],
-      ['SQLite WAL', db.wal_size === undefined ? '' : size(db.wal_size)], ['SQLite', db.version], ['Foreign keys', db.fk_constraints],
-      ['Foreign keys on this page', own && ['disabled', 'enabled'][own[1]]],
-      ['Readers', pool.open_connections === undefined ? '' : pool.in_use + ' of ' + pool.open_connections + ' busy']]),
-    figureCard('On disk', [['Data directory', store.dir], ['Size', store.dir_size === undefined ? '' : size(store.dir_size)],
-      ['Raft log', raft.log_size === undefined ? '' : size(raft.log_size)],
-      ['Last snapshot at', raft.last_snapshot_index === 0 ? 'none yet' : number(raft.last_snapshot_index)]]));
-  $('status-raw').textContent = text;
-}
-
-/* --- the head ------------------------------------------------------------------------------ */
-
-async function loadHead() {
-  let store = {}, build = {};
-  try {
-    const s = await askJson('status');
-    store = s.store || {};
-    build = s.build || {};
-  } catch (e) {
-    maySeeNode = !(e instanceof NotAllowed);
-    $('not-seen').hidden = maySeeNode;
-    $('raft-state').className = maySeeNode ? 'badge bad' : 'badge';
-    $('raft-state').textContent = maySeeNode ? 'unreachable' : 'not shown';
-    return;
-  }
-  const state = store.open ? (store.raft || {}).state || 'unknown' : 'not open';
-  const kind = {Leader: 'good', Follower: 'info', Candidate: 'warn'}[state] || 'bad';
-  $('node-id').textContent = store.node_id || '–';
-  if ($('raft-state').textContent !== state) $('raft-state').textContent = state;
-  $('raft-state').className = 'badge ' + kind;
-  $('leader-id').textContent = (store.leader || {}).node_id || 'none';
-  $('version').textContent = build.version || '–';
-  document.title = (store.node_id ? store.node_id + ' · ' : '') + 'rqlited console';
-}
-
-/* --- backup and restore --------------------------------------------------------------------- */
-
-function backupUrl() {
-  const form = document.querySelector('input[name=form]:checked').value;
-  const params = form ? [form] : [];
-  const tables = $('backup-tables').value.trim();
-  if (form === 'fmt=sql' && tables) params.push('tables=' + tables.split(/\s*,\s*/).map(encodeURIComponent).join(','));
-  if ($('backup-gzip').checked) params.push('compress');
-  if ($('backup-local').checked) params.push('noleader');
-  const name = 'backup-' + new Date().toISOString().slice(0, 19).replaceAll(':', '') +
-    (form === 'fmt=sql' ? '.sql' : '.sqlite') + ($('backup-gzip').checked ? '.gz' : '');
-  return ['db/backup' + (params.length ? '?' + params.join('&') : ''), name];
-}
-
-/* By a request of ours, so that a refusal can be told.  What is too large for the browser's memory is left to its downloads. */
-async function backup() {
-  const [path, name] = backupUrl();
-  const r = await request(path);
-  if (Number(r.headers.get('Content-Length')) > BLOB_MAX) {
-    await r.body.cancel();
-    el('a', {href: NODE + path, download: name, referrerpolicy: 'no-referrer'}).click();
-    return;
-  }
-  download(name, await r.blob());
-}
-
-const SQLITE_MAGIC = 'SQLite format';
-
-async function fileKind(file) {
-  let head = await file.slice(0, 16).text();
-  if (head.startsWith('\x1f')) {
-    const reader = file.stream().pipeThrough(new DecompressionStream('gzip')).getReader();
-    const {value} = await reader.read().catch(() => { throw new Error(file.name + ' is not a valid gzip file.'); });
-    head = new TextDecoder().decode(value);
-    reader.cancel().catch(() => { /* the node checks the rest */ });
-  }
-  return head.startsWith(SQLITE_MAGIC) ? 'sqlite' : 'sql';
-}
-
-async function chosen() {
-  const file = $('restore-file').files[0];
-  $('restore').disabled = true;
-  $('restore-outcome').textContent = '';
-  $('restore-what').textContent = '';
-  if (!file) return;
-  const kind = await fileKind(file);
-  const what = {sqlite: 'a SQLite database', sql: 'SQL text'}[kind];
-  $('restore-what').textContent = file.name + ', ' + size(file.size) + ', ' + what;
-  $('restore').disabled = file.size === 0;
-}
-
-function upload(file, kind) {
-  return new Promise((resolve, reject) => {
-    const x = new XMLHttpRequest();
-    x.open('POST', '../db/load?timings');
-    for (const [name, value] of Object.entries(BY_PAGE)) x.setRequestHeader(name, value);
-    x.setRequestHeader('Content-Type', kind === 'sqlite' ? 'application/octet-stream' : 'text/plain');
-    x.upload.onprogress = e => {
-      if (e.lengthComputable) $('restore-progress').value = e.loaded / e.total;
-    };
-    x.onload = () => {
-      if (x.status === 401 || x.status === 403) { reject(new NotAllowed()); return; }
-      if (x.status !== 200) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
-      const a = parseExact(x.responseText), error = a.error || a.results?.find(r => r.error)?.error;
-      const stays = kind === 'sql' && !a.error ? '. What ran before this stays, unless it was in a transaction that the text had not yet committed.' : '';
-      if (error) reject(new Error(error + stays)); else resolve(a);
-    };
-    x.onerror = () => reject(new Unanswered('the file was loaded'));
-    x.send(file);
-  });
-}
-
-async function restore() {
-  const file = $('restore-file').files[0], out = $('restore-outcome');
-  if (!file) return;
-  if (Transaction.state !== 'none') throw new Error('End the transaction first: a file is loaded outside it, for good.');
-  const kind = await fileKind(file);
-  $('confirm-text').textContent = kind === 'sqlite'
-    ? file.name + ' becomes the whole database, on every node. All that is in it now is lost.'
-    : 'The statements of ' + file.name + ' are run on the database, on every node.';
-  $('confirm').returnValue = 'no';
-  $('confirm').showModal();
-  await new Promise(resolve => $('confirm').addEventListener('close', resolve, {once: true}));
-  if ($('confirm').returnValue !== 'yes') return;
-  $('restore').disabled = true;
-  $('restore-progress').hidden = false;
-  out.className = '';
-  out.textContent = 'Loading …';
-  try {
-    const a = await upload(file, kind);
-    out.textContent = 'Loaded' + (a.time ? ' in ' + duration(a.time) : '') + '.';
-  } catch (e) {
-    out.className = 'error';
-    out.textContent = e.message;
-  } finally {
-    $('restore').disabled = false;
-    $('restore-progress').hidden = true;
-    $('restore-progress').value = 0;
-    Editor.learn('weak');
-  }
-}
-
 /* --- tabs ------------------------------------------------------------------------------------ */
 
 const tabs = [...document.querySelectorAll('[role=tab]')];
 const nameOf = tab => tab.id.slice(4);
 const loaders = {schema: loadSchema, activity: () => Activity.poll(true), applications: () => Applications.poll(true),
   nodes: loadNodes, status: loadStatus};
-let current = 'query', maySeeNode = true;
+let current = 'query';
 
 function select(name, focus) {
   current = tabs.some(t => nameOf(t) === name) ? name : 'query';
@@ -884,7 +667,7 @@ function select(name, focus) {
     $('panel-' + nameOf(t)).hidden = !on;
     if (on && focus) t.focus();
   }
-  history.replaceState(null, '', '#' + current);
+  if (name === current && location.hash !== '#' + name) history.pushState(null, '', '#' + name);
   alertText('');
   if (loaders[current]) guarded(loaders[current]);
 }
@@ -911,6 +694,7 @@ function begin() {
     t.addEventListener('keydown', onTabKey);
   }
   window.addEventListener('hashchange', () => select(location.hash.slice(1)));
+  $('skip').addEventListener('click', e => { e.preventDefault(); $('main').focus(); });
   $('theme').addEventListener('click', () => {
     Theme.set(Theme.order[(Theme.order.indexOf(Theme.get()) + 1) % Theme.order.length]);
     showTheme();
@@ -930,6 +714,7 @@ function begin() {
   document.addEventListener('click', e => { if (!$('history-menu').contains(e.target)) $('history-menu').open = false; });
   document.addEventListener('keydown', e => { if (e.key === 'Escape') $('history-menu').open = false; });
   Past.load();
+  window.addEventListener('storage', () => Past.load());
   Editor.begin();
   Live.begin();
   Activity.begin();
@@ -963,12 +748,12 @@ function begin() {
     if (e.dataTransfer.files.length > 0) { $('restore-file').files = e.dataTransfer.files; guarded(chosen); }
   });
 
+  showUser();
   loadHead();
   setInterval(() => {
-    if (document.hidden || !maySeeNode) return;
-    loadHead();
-    if (current === 'status' && $('status-auto').checked) guarded(loadStatus);
-    if (current === 'nodes') guarded(loadNodes);
+    if (document.hidden) return;
+    pollStatus();
+    Transaction.check();
   }, POLL_MS);
   select(location.hash.slice(1));
 }

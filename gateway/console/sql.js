@@ -199,6 +199,9 @@ function parseExact(text) {
   return withDigits(JSON.parse(marked + text.slice(done)));
 }
 
+/* Readers skip a blank line, and .import refuses one of bare separators. */
+const csvLine = fields => fields.join(',') + (fields.some(Boolean) ? '' : '""') + '\r\n';
+
 /* Values as CSV (RFC 4180), as the shell writes them and .import reads them: NULL without quotes is no text. */
 function toCsv(columns, rows) {
   const field = v => {
@@ -206,7 +209,7 @@ function toCsv(columns, rows) {
     const s = Array.isArray(v) ? hex(v) : String(v);
     return /[",\r\n]|^NULL$|^sep=|^\s/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
   };
-  return [columns, ...rows].map(r => r.map(field).join(',')).join('\r\n') + '\r\n';
+  return [columns, ...rows].map(r => csvLine(r.map(field))).join('');
 }
 
 /* CSV for spreadsheets: a byte-order mark, empty cells for NULL, and an apostrophe before text that would be a formula. */
@@ -216,7 +219,7 @@ function toSpreadsheetCsv(columns, rows) {
     if (typeof v === 'string' && /^\s*[=+\-@]/.test(s)) s = "'" + s;
     return /[",;\t\r\n]|^sep=|^\s/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
   };
-  return '\ufeff' + [columns, ...rows].map(r => r.map(field).join(',') + '\r\n').join('');
+  return '\ufeff' + [columns, ...rows].map(r => csvLine(r.map(field))).join('');
 }
 
 /* What such a file does not keep of these rows; '': it keeps all. */

@@ -33,11 +33,11 @@ const Connection = {
 
   async post(endpoint, params, statements, signal) {
     const key = {'Idempotency-Key': this.id, 'Idempotency-Serial': String(++this.serial)};
-    // Aborting only disconnects, which does not stop a write.
+    // Aborting only disconnects, which does not stop a write, nor a read at once.
     const tag = 'tag=' + this.id + '-' + this.serial;
     const cancel = () => ask('db/activity?' + tag, {method: 'DELETE', keepalive: true})
       .catch(e => alertText('The cancel failed, so the statement may still be running. ' + e.message));
-    if (endpoint !== 'query') signal?.addEventListener('abort', cancel);
+    signal?.addEventListener('abort', cancel);
     try {
       const a = await postStatements(endpoint, [this.query(), tag, ...params], statements, signal, endpoint === 'query' ? {} : key);
       this.update(a.connection);
@@ -68,20 +68,46 @@ const Connection = {
 
 const Transaction = {
   state: 'none',
+  listed: [], // the items of /db/activity that may be this transaction
 
   become(state, why = '') {
+    this.state = state;
+    this.listed = [];
+    this.show(state, why);
+  },
+
+  show(state, why = '') {
     const [kind, title, text] = {
       none: ['', '', ''],
       open: ['warn', 'Transaction open.', 'Only what you run here sees its changes, until you commit.'],
       lost: ['bad', 'Transaction lost.', 'None of it is kept, and nothing is run until you roll back.'],
       unsure: ['bad', 'Outcome unknown.', 'Commit again to hear what has become of the transaction: it is never done twice.'],
     }[state];
-    this.state = state;
     $('tx').hidden = state === 'none';
     $('tx').className = 'bar banner ' + kind;
     $('tx-title').textContent = title;
     $('tx-text').textContent = text + (why && ' (' + why + ')');
     $('tx-commit').hidden = state === 'lost';
+  },
+
+  /* After a run: the node lists an open transaction with its last statement. */
+  async identify(statements) {
+    if (this.state !== 'open') return;
+    this.show('open');
+    const {activity = []} = await poll('db/activity').then(JSON.parse).catch(() => ({}));
+    const ours = activity.filter(item => item.kind === 'transaction' && item.sql && statements.some(sql => sql.includes(item.sql.trim())));
+    if (this.state === 'open' && ours.length > 0) this.listed = ours;
+  },
+
+  /* Only the bar changes. The next statement gets the node's own verdict, so a false alarm loses nothing. */
+  async check() {
+    const {listed} = this;
+    if (listed.length === 0) return;
+    const {activity = [], warnings} = await poll('db/activity').then(JSON.parse).catch(e => ({warnings: [e.message]}));
+    if (listed !== this.listed || running) return;
+    if (listed.some(({id}) => activity.some(item => item.id === id))) this.show('open');
+    else if (warnings?.length && [listed[0].node, ''].includes(Seen.leader)) this.show('open', 'it may be lost, because a node does not respond');
+    else this.show('lost', 'the cluster no longer has it');
   },
 
   /* Why must a text that begins with this statement not be run?  Empty if it may. */

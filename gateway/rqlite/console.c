@@ -24,12 +24,15 @@ static const struct file files[] = {
     FILE_OF("static/activity.js", "text/javascript; charset=utf-8", console_activity_js),
     FILE_OF("static/applications.js", "text/javascript; charset=utf-8",
             console_applications_js),
+    FILE_OF("static/backup.js", "text/javascript; charset=utf-8", console_backup_js),
     FILE_OF("static/charts.js", "text/javascript; charset=utf-8", console_charts_js),
     FILE_OF("static/console.css", "text/css; charset=utf-8", console_console_css),
     FILE_OF("static/console.js", "text/javascript; charset=utf-8", console_console_js),
     FILE_OF("static/editor.js", "text/javascript; charset=utf-8", console_editor_js),
     FILE_OF("static/live.js", "text/javascript; charset=utf-8", console_live_js),
+    FILE_OF("static/login.js", "text/javascript; charset=utf-8", console_login_js),
     FILE_OF("static/sql.js", "text/javascript; charset=utf-8", console_sql_js),
+    FILE_OF("static/status.js", "text/javascript; charset=utf-8", console_status_js),
     FILE_OF("static/theme.js", "text/javascript; charset=utf-8", console_theme_js),
     FILE_OF("static/transaction.js", "text/javascript; charset=utf-8",
             console_transaction_js),
@@ -157,6 +160,8 @@ void api_console(struct http_exchange *x, const struct params *p)
     }
     if (strcmp(path, "/console/index.html") == 0)
         console_move_to(x, 301, "Moved Permanently", "./");
+    else if (strcmp(path, "/console/user") == 0)
+        http_respond_text(x, 200, x->proved ? x->user : "");
     else
         http_respond_text(x, 404, "404 page not found");
 }

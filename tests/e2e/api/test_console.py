@@ -29,7 +29,8 @@ CHROMIUM, DRIVER = shutil.which("chromium-headless-shell") or shutil.which("chro
 FILES = {"": "text/html; charset=utf-8", "static/console.css": "text/css; charset=utf-8",
          "static/console.js": "text/javascript; charset=utf-8", "static/sql.js": "text/javascript; charset=utf-8",
          "static/editor.js": "text/javascript; charset=utf-8", "static/transaction.js": "text/javascript; charset=utf-8",
-         "static/applications.js": "text/javascript; charset=utf-8",
+         "static/applications.js": "text/javascript; charset=utf-8", "static/login.js": "text/javascript; charset=utf-8",
+         "static/status.js": "text/javascript; charset=utf-8", "static/backup.js": "text/javascript; charset=utf-8",
          "static/activity.js": "text/javascript; charset=utf-8", "static/charts.js": "text/javascript; charset=utf-8",
          "static/live.js": "text/javascript; charset=utf-8", "static/theme.js": "text/javascript; charset=utf-8", "static/icon.svg": "image/svg+xml"}
 
@@ -65,7 +66,7 @@ def by_console(expression, value):
 
 @pytest.mark.exhaustive
 def test_csv_has_null_as_the_shell_reads_it():
-    assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == 'a\r\nNULL\r\n"NULL"\r\n\r\n"sep=;"\r\n'
+    assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == 'a\r\nNULL\r\n"NULL"\r\n""\r\n"sep=;"\r\n'
 
 
 @pytest.mark.exhaustive
@@ -231,7 +232,7 @@ def browser(one_browser):
     b.driver.set_window_size(*SIZE)
     b.expect()
     yield b
-    b.driver.execute_script("localStorage.clear()")  # another node may have this port
+    b.driver.execute_script("localStorage.clear(); if (window.sql) sql.value = ''")  # another node may have this port
     b.driver.get("about:blank")  # first: nothing of this page may be left for the next test
     assert b.errors() == []
 
@@ -792,7 +793,7 @@ def test_a_restore_asks_first(node, browser, directory):
     assert "unpack" not in browser.id("panel-backup").get_attribute("textContent")
     bad = os.path.join(directory, "bad.sql")
     with open(bad, "w") as f:
-        f.write("NONSENSE;")
+        f.write("CREATE NONSENSE;")
     browser.id("restore-file").send_keys(bad)
     wait_until(lambda: "SQL text" in browser.id("restore-what").text, "the file's kind")
     browser.id("restore").click()

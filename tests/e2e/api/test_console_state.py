@@ -1,0 +1,223 @@
+"""In a browser: the console shows what is true now, and says what to do."""
+import json
+import os
+import signal
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from activity import listed, wait_listed
+from conftest import wait_until
+from test_console import LOST, OPEN, browser, by_console, one_browser, start_with_user  # noqa: F401
+
+pytestmark = pytest.mark.exhaustive
+
+ENDLESS_READ = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*), '%s' FROM n"
+
+
+def shown(browser, name):
+    return browser.driver.execute_script("return $(arguments[0]).checkVisibility() ? $(arguments[0]).innerText : ''", name)
+
+
+def wait_shown(browser, name, *texts):
+    """Polls as the page's timer does, but without its pauses."""
+    def check():
+        browser.driver.execute_script("pollStatus(); Transaction.check()")
+        return all(text in shown(browser, name) for text in texts)
+    wait_until(check, " and ".join(texts))
+
+
+def warnings(browser):
+    return browser.driver.execute_script("return [...document.querySelectorAll('#figures .error')].map(p => p.textContent)")
+
+
+def set_user(directory, name, password, *perms):
+    Path(directory, "users.new").write_text(json.dumps([{"username": name, "password": password, "perms": perms}, {"username": "*", "perms": ["ready"]}]))
+    os.rename(Path(directory, "users.new"), Path(directory, "users.json"))
+
+
+def test_status_names_missing_replicas_and_a_lost_majority(cluster, browser):
+    browser.expect("ERR_|503")
+    leader = cluster.start(3).leader()
+    replica = cluster.add("-raft-non-voter")
+    browser.open(leader, "status")
+    replica.kill()
+    wait_shown(browser, "figures", f"Read replica not responding: node {replica.id}.")
+    others = [cluster[n] for n in (1, 2, 3) if cluster[n] is not leader]
+    for node in others:
+        node.kill()
+    wait_shown(browser, "figures", "Writes have stopped")
+    wait_until(lambda: any(w.startswith("Not responding") and all(node.id in w for node in others) for w in warnings(browser)), "the voters")
+
+
+@pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGSTOP])
+def test_the_figures_of_a_silent_node_are_marked_as_old(cluster, browser, stop):
+    browser.expect("ERR_")
+    leader = cluster.start(2).leader()
+    browser.open(leader, "status")
+    wait_shown(browser, "figures", "Voters")
+    leader.process.send_signal(stop)
+    wait_shown(browser, "old", "The figures are old")
+    assert (shown(browser, "raft-state"), shown(browser, "leader-id")) == ("unreachable", "unknown")
+    assert [a.get_attribute("href").split(":")[-1] for a in browser.all("#old a")] == [f"{cluster[3 - int(leader.id)].http}/console/"]
+    if stop == signal.SIGSTOP:
+        leader.process.send_signal(signal.SIGCONT)
+        wait_until(lambda: not shown(browser, "old"), "fresh figures")
+
+
+def test_status_warns_of_each_list_in_the_leaders_report(node, browser):
+    node.start()
+    status = node.get("/status").json
+    status["store"]["health"] |= {"full_voters": ["a"], "lagging_voters": ["b", "c"], "wrong_clocks": ["d"]}
+    browser.open(node, "backup").driver.execute_script("$('figures').append(healthCard(arguments[0], []))", status)
+    assert warnings(browser) == ["Out of space: node a.", "Lagging: node b, c.", "Wrong clock: node d."]
+
+
+def test_a_double_click_cancels_only_one_statement(node, browser):
+    node.start()
+    browser.open(node, "activity")
+    with ThreadPoolExecutor() as pool:
+        reads = [pool.submit(node.post, "/db/query", [ENDLESS_READ % name]) for name in "ab"]
+        wait_until(lambda: browser.driver.execute_script("Activity.poll(false); return $('running').querySelectorAll('button').length") == 2, "both")
+        label = browser.driver.execute_async_script("""const first = () => $('running').querySelector('button');
+            first().click();
+            const again = () => first().textContent === 'Cancel' && first().disabled ? setTimeout(again, 10) : (first().click(), arguments[0](first().textContent));
+            Activity.refresh('running').then(again)""")
+        assert label == "Cancelled"
+        wait_until(lambda: len(browser.all("#running button")) == 1 and any(read.done() for read in reads), "one to end")
+        [left] = listed(node)
+        assert not left.get("cancelled") and not shown(browser, "alert")
+        node.ask("DELETE", "/db/activity/" + left["id"])
+
+
+def test_a_double_click_starts_one_backup(node, browser):
+    node.start()
+    browser.open(node, "backup")
+    assert browser.driver.execute_script("$('backup').click(); $('backup').click(); return $('backup-outcome').textContent") == "Downloading …"
+    wait_until(lambda: browser.id("backup").is_enabled(), "the end")
+    assert browser.driver.execute_script("return performance.getEntriesByType('resource').filter(e => e.name.includes('db/backup')).length") == 1
+    for name in wait_until(lambda: [f for f in os.listdir(browser.downloads) if f.endswith(".sqlite")], "the file"):
+        os.remove(Path(browser.downloads, name))
+
+
+def test_a_refusal_names_the_permission_or_the_password(node, browser, directory):
+    browser.expect("403")
+    start_with_user(node, directory, "eve", "query", "ui")
+    browser.driver.get(f"http://eve:secret@127.0.0.1:{node.http}/console/")
+    wait_shown(browser, "user", "eve")
+    assert browser.paste("CREATE TABLE t(a)") == "Not allowed: this needs the permission execute."
+    browser.id("tab-backup").click()
+    browser.id("backup").click()
+    wait_shown(browser, "alert", "permission backup")
+    assert "permission load" in browser.driver.execute_async_script("upload(new Blob(['SELECT 1']), 'sql').catch(e => arguments[0](e.message))")
+    browser.id("tab-status").click()
+    wait_shown(browser, "alert", "permission status")
+    set_user(directory, "eve", "secret", "all")
+    wait_shown(browser, "figures", "Voters")
+    assert not shown(browser, "not-seen")
+    set_user(directory, "eve", "another", "all")
+    wait_until(lambda: "password is wrong" in browser.paste("SELECT 1"), "the refusal")
+
+
+def test_another_user_can_sign_in(node, browser, directory):
+    browser.expect("40[13]")
+    users = Path(directory, "users.json")
+    users.write_text(json.dumps([{"username": "eve", "password": "e", "perms": ["ui"]}, {"username": "bob", "password": "b", "perms": ["all"]},
+                                 {"username": "*", "perms": ["ready"]}]))
+    node.start("-auth", str(users))
+    browser.driver.get(f"http://eve:e@127.0.0.1:{node.http}/console/")
+    wait_shown(browser, "not-seen", "permission status", "Log in as another")
+    browser.driver.get(f"http://bob:b@127.0.0.1:{node.http}/status")  # as the link's dialog does
+    browser.open(node)
+    wait_shown(browser, "user", "bob")
+
+
+def test_refresh_shows_the_chosen_table_as_it_is_now(node, browser):
+    node.start()
+    node.execute("CREATE TABLE t(a)")
+    browser.open(node, "schema").wait("#schema-list button")[0].click()
+    wait_shown(browser, "schema-detail", "CREATE TABLE t(a)")
+    for sql, text in ("ALTER TABLE t ADD b", "CREATE TABLE t(a, b)"), ("DROP TABLE t", "Choose a table."):
+        node.execute(sql)
+        browser.id("schema-refresh").click()
+        wait_shown(browser, "schema-detail", text)
+
+
+@pytest.mark.parametrize("end", ["cancel", "failover"])
+def test_the_bar_shows_that_a_transaction_has_ended(cluster, browser, end):
+    browser.expect("409")
+    leader = cluster.start(3).leader()
+    leader.execute("CREATE TABLE t(a)")
+    browser.driver.get(f"http://127.0.0.1:{cluster.follower().http}/console/")
+    browser.paste("BEGIN; INSERT INTO t VALUES (1)")
+    wait_until(lambda: browser.driver.execute_script("return Transaction.listed.length"), "the page to find it")
+    browser.driver.execute_async_script("Transaction.check().then(arguments[0])")
+    assert browser.transaction() == OPEN
+    if end == "cancel":
+        leader.ask("DELETE", "/db/activity/" + listed(leader)[0]["id"])
+    else:
+        leader.kill()
+    wait_shown(browser, "tx-title", LOST)
+    browser.press("tx-rollback")
+    assert browser.transaction() == ""
+
+
+def test_cancel_stops_a_read(node, browser):
+    node.start()
+    browser.open(node).driver.execute_script("$('sql').value = arguments[0]; run()", ENDLESS_READ % "a")
+    wait_listed(node)
+    browser.id("cancel").click()
+    wait_until(lambda: not listed(node), "the read to stop")
+    assert browser.driver.execute_script("return performance.getEntriesByType('resource').some(e => e.name.includes('db/activity?tag='))")
+
+
+def test_two_tabs_share_one_history(node, browser):
+    node.start()
+    browser.open(node).paste("SELECT 'secret'")
+    first = browser.driver.current_window_handle
+    browser.driver.switch_to.new_window()
+    browser.open(node).driver.execute_script("$('history-clear').click()")
+    browser.paste("SELECT 2")
+    browser.driver.close()
+    browser.driver.switch_to.window(first)
+    wait_until(lambda: browser.driver.execute_script("return Past.list") == ["SELECT 2"], "the other tab's history")
+    browser.paste("SELECT 3")
+    assert json.loads(browser.driver.execute_script("return localStorage['rqlite-history']")) == ["SELECT 3", "SELECT 2"]
+
+
+def test_a_null_in_a_single_column_is_no_blank_line():
+    assert by_console("toSpreadsheetCsv(['a'], it)", [[None], ["x"]]) == '\ufeffa\r\n""\r\nx\r\n'
+
+
+def test_navigation_keeps_the_tab_and_the_text(node, browser):
+    node.start()
+    browser.open(node).id("sql").send_keys("SELECT 1")
+    for tab in "schema", "backup":
+        browser.id("tab-" + tab).click()
+    browser.driver.execute_script("$('skip').click()")
+    assert browser.driver.switch_to.active_element.get_attribute("id") == "main" and shown(browser, "panel-backup")
+    browser.driver.back()
+    wait_until(lambda: shown(browser, "panel-schema"), "the previous tab")
+    browser.driver.refresh()
+    assert browser.id("sql").get_attribute("value") == "SELECT 1"
+
+
+def test_a_long_value_expands_and_a_commit_is_reported(node, browser):
+    node.start()
+    browser.open(node).paste("SELECT zeroblob(100), printf('%.3000c', 'x')")
+    for button in browser.all("#results button.all"):
+        browser.driver.execute_script("arguments[0].click()", button)
+    assert "00" * 100 in shown(browser, "results") and "x" * 3000 in shown(browser, "results")
+    assert browser.paste("BEGIN; CREATE TABLE t(a); COMMIT").endswith("; committed")
+    assert "committed" not in browser.paste("BEGIN; nope; COMMIT")
+
+
+@pytest.mark.parametrize("content, is_sql", [(b"\x89PNG\r\n\x1a\n\0\0", False), (b"id,name\n1,tea\n", False), (b"update,name\n", False),
+                                             (b"\xef\xbb\xbf-- dump\n/* x */ pragma a;", True), (b"--" + b"x" * 9000 + b"\nBEGIN;", True)],
+                         ids=["png", "csv", "csv-with-a-verb", "sql", "long-comment"])
+def test_restore_offers_only_databases_and_sql(node, browser, tmp_path, content, is_sql):
+    node.start()
+    (tmp_path / "file").write_bytes(content)
+    browser.open(node, "restore").id("restore-file").send_keys(str(tmp_path / "file"))
+    wait_shown(browser, *(("restore-what", "SQL text") if is_sql else ("alert", "neither a SQLite database nor SQL text")))
+    assert browser.id("restore").is_enabled() == is_sql
