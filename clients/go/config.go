@@ -53,13 +53,12 @@ type Config struct {
 	Concurrent       bool          // transactions that start with a write do not wait their turn, and may conflict
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
-	Interrupt        bool          // a context that ends also cancels a running write on the server
 	// Reads outside transactions go to the first host, and everything else to the leader.
 	LocalReads bool
 	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
 	AnyCluster bool
-	// A transaction keeps the write lease while the application pauses, for up to a minute by default.
-	KeepLease bool
+	// Deprecated: these have no effect. Every transaction keeps its write lease, and a context that ends cancels its write.
+	KeepLease, Interrupt bool
 }
 
 // applyEnvironment turns options on for programs that cannot be changed.

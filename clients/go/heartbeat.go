@@ -4,7 +4,7 @@ package rqlited
 
 import (
 	"context"
-	"regexp"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,102 +12,112 @@ import (
 	pb "rqlited/rqlitev1"
 )
 
-// With KeepLease, heartbeats keep the write lease while the application pauses in a transaction.
-// A failed heartbeat is ignored: COMMIT still validates the transaction.
-
 const heartbeatPeriod = 250 * time.Millisecond // the lease expires after 1.5 s of silence
 
-var mayBegin = regexp.MustCompile(`(?i)(^|;|\x{feff})` + blank + `(BEGIN|SAVEPOINT)\b`)
-
-// heartbeats is the one timer of the process. It runs only while a transaction is watched.
-var heartbeats = heartbeatTimer{watches: map[*conn]*watch{}}
-
-type heartbeatTimer struct {
+// A heartbeat keeps the write lease while the application pauses in a transaction.
+// A failed one is ignored: COMMIT still validates the transaction.
+type heartbeat struct {
 	mutex   sync.Mutex
-	watches map[*conn]*watch
-	running bool
-}
-
-// A watch is an open transaction. The timer's mutex guards it.
-type watch struct {
-	*connector
+	state   []byte // of the open transaction, or empty
 	host    *host
-	request []byte
-	usedAt  time.Time
-	// A second channel, because the connection's own belongs to the application's goroutine.
-	channel *rpc.Conn // nil while sending
-	sending bool
+	used    bool // since the previous tick
+	running bool // sendHeartbeats
 }
 
 // announcesHeartbeats reports whether a statement's request must set RunRequest.heartbeat.
 // An autocommit write does not, because that would limit its wait for the lease.
 func (c *conn) announcesHeartbeats(query string) bool {
-	return c.KeepLease && (c.inTransaction() || c.tx.begin != "" || mayBegin.MatchString(query))
+	return c.inTransaction() || c.tx.begin != "" || mayBegin(query)
+}
+
+// mayBegin runs for each autocommit statement, for which a regular expression is too slow.
+func mayBegin(query string) bool {
+	for more := true; more; _, query, more = strings.Cut(query, ";") {
+		if text := skipBlanks(query); startsWith(text, "BEGIN") || startsWith(text, "SAVEPOINT") {
+			return true
+		}
+	}
+	return false
+}
+
+func startsWith(text, keyword string) bool {
+	return len(text) >= len(keyword) && strings.EqualFold(text[:len(keyword)], keyword)
+}
+
+// skipBlanks removes leading white space, comments and byte order marks.
+func skipBlanks(text string) string {
+	for {
+		switch {
+		case text != "" && text[0] <= ' ':
+			text = text[1:]
+		case strings.HasPrefix(text, "--"):
+			_, text, _ = strings.Cut(text, "\n")
+		case strings.HasPrefix(text, "/*"):
+			_, text, _ = strings.Cut(text[2:], "*/")
+		case strings.HasPrefix(text, "\ufeff"):
+			text = text[len("\ufeff"):]
+		default:
+			return text
+		}
+	}
 }
 
 // updateHeartbeats must follow each change of the connection's state.
 func (c *conn) updateHeartbeats() {
-	switch {
-	case !c.KeepLease:
-	case c.inTransaction() && !c.lost && !c.tx.readOnly:
-		heartbeats.watch(c, appendFlag(appendString(nil, fieldState, c.state.opaque), fieldHeartbeat, true))
-	default:
-		heartbeats.forget(c)
+	h := &c.heartbeat
+	if !c.inTransaction() || c.lost || c.tx.readOnly {
+		h.stop()
+		return
+	}
+	h.mutex.Lock()
+	h.state, h.host, h.used = append(h.state[:0], c.state.opaque...), c.host, true
+	if !h.running {
+		h.running = true
+		go c.connector.sendHeartbeats(h)
+	}
+	h.mutex.Unlock()
+}
+
+// stop belongs to the application's goroutine, which alone writes the state.
+func (h *heartbeat) stop() {
+	if len(h.state) > 0 {
+		h.mutex.Lock()
+		h.state = h.state[:0]
+		h.mutex.Unlock()
 	}
 }
 
-func (t *heartbeatTimer) watch(c *conn, request []byte) {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	w := t.watches[c]
-	if w == nil || w.host != c.host {
-		t.remove(c)
-		w = &watch{connector: c.connector, host: c.host}
-		t.watches[c] = w
+// tick returns the request that is due, if any. Once no transaction is open, it returns no host.
+func (h *heartbeat) tick() (*host, []byte) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	if h.running = len(h.state) > 0; !h.running {
+		return nil, nil
 	}
-	w.request, w.usedAt = request, time.Now()
-	if !t.running {
-		t.running = true
-		time.AfterFunc(heartbeatPeriod, t.tick)
+	if h.used {
+		h.used = false
+		return h.host, nil
 	}
+	return h.host, appendFlag(appendString(nil, fieldState, h.state), fieldHeartbeat, true)
 }
 
-func (t *heartbeatTimer) forget(c *conn) {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	t.remove(c)
-}
-
-func (t *heartbeatTimer) remove(c *conn) {
-	if w := t.watches[c]; w != nil && w.channel != nil {
-		go w.channel.Release() // closing a TLS connection can block
-	}
-	delete(t.watches, c)
-}
-
-// tick sends each heartbeat from its own goroutine, so that a slow node delays no other transaction.
-func (t *heartbeatTimer) tick() {
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	for c, w := range t.watches {
-		if !w.sending && time.Since(w.usedAt) >= heartbeatPeriod {
-			go t.beat(c, w, w.channel, w.request)
-			w.channel, w.sending = nil, true
+// sendHeartbeats uses a second channel, because the connection's own belongs to the application's goroutine.
+func (c *connector) sendHeartbeats(h *heartbeat) {
+	var channel *rpc.Conn
+	var connected *host
+	for {
+		time.Sleep(heartbeatPeriod)
+		target, request := h.tick()
+		if channel != nil && target != connected {
+			channel.Release()
+			channel = nil
 		}
-	}
-	if t.running = len(t.watches) > 0; t.running {
-		time.AfterFunc(heartbeatPeriod, t.tick)
-	}
-}
-
-func (t *heartbeatTimer) beat(c *conn, w *watch, channel *rpc.Conn, request []byte) {
-	channel = w.sendHeartbeat(w.host, channel, request)
-	t.mutex.Lock()
-	defer t.mutex.Unlock()
-	if w.sending = false; t.watches[c] == w {
-		w.channel = channel
-	} else if channel != nil {
-		go channel.Release()
+		if target == nil {
+			return
+		}
+		if request != nil {
+			channel, connected = c.sendHeartbeat(target, channel, request), target
+		}
 	}
 }
 

@@ -19,7 +19,7 @@ const (
 // interruptAbandoned cancels a write that outlives its context. Any other statement has ended with its stream.
 // It waits for the node to accept the cancel, since the program may be about to exit.
 func (c *conn) interruptAbandoned(ended context.Context, err error) {
-	if !c.Interrupt || rpc.ContextError(ended) == nil || !errors.Is(err, ErrOutcomeUnknown) {
+	if rpc.ContextError(ended) == nil || !errors.Is(err, ErrOutcomeUnknown) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.ConnectTimeout)

@@ -67,6 +67,7 @@ def test_factories_adapters_and_converters(db, node):
     db.text_factory = bytes
     row = db.execute("SELECT * FROM t").fetchone()
     assert (row["ID"], row[-1], dict(row)) == (7, b"\xff", {"id": 7, "v": b"\xff"})
+    db.commit()
     typed, day = rqlited.connect(hosts(node), detect_types=rqlited.PARSE_DECLTYPES | rqlited.PARSE_COLNAMES), datetime.date(2024, 2, 29)
     typed.executescript("CREATE TABLE days(d DATE); INSERT INTO days VALUES ('2024-02-29')")
     assert typed.execute('SELECT d, ? AS "x [date]" FROM days', (day,)).fetchall() == [(day, day)]
@@ -187,7 +188,7 @@ def test_rows_stream_inside_a_transaction_on_request(db, node):
 
 def test_conflict_and_lock_have_their_own_errors(db, node):
     with pytest.raises(rqlited.TransactionConflict), db:
-        db.execute("INSERT INTO t VALUES (1, 'mine')")
+        db.execute("BEGIN CONCURRENT").execute("INSERT INTO t VALUES (1, 'mine')")
         node.execute("INSERT INTO t VALUES (1, 'theirs')")
     db.execute("BEGIN IMMEDIATE")
     with pytest.raises(rqlited.DatabaseLocked):

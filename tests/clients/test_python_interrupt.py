@@ -1,6 +1,7 @@
 """interrupt() and Ctrl-C in the Python clients."""
 import asyncio
 import signal
+import sys
 import threading
 from contextlib import closing
 
@@ -56,6 +57,33 @@ def test_ctrl_c_stops_an_autocommit_write(node, db, request):
         db.execute(ENDLESS_WRITE)
     wait_until(lambda: not listed(node), "the write to stop")
     assert db.execute("SELECT a FROM t").fetchall() == []
+
+
+@pytest.mark.parametrize("repeatedly", [False, True])
+def test_cancelled_task_stops_its_write(node, repeatedly):
+    async def main():
+        async with rqlited.aio.connect(hosts(node), autocommit=True) as db:
+            task = asyncio.ensure_future(db.execute(ENDLESS_WRITE))
+            await asyncio.to_thread(wait_listed, node)
+            while task.cancel() and repeatedly:  # as AnyIO does
+                await asyncio.sleep(0)
+            with pytest.raises(asyncio.CancelledError):
+                await task
+            await asyncio.to_thread(wait_until, lambda: not listed(node), "the write to stop")
+            await db.execute("INSERT INTO t VALUES('next')")
+    asyncio.run(main())
+    assert node.query("SELECT a FROM t") == [["next"]]
+
+
+def test_exception_from_a_signal_handler_stops_an_autocommit_write(node, request):
+    previous = signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
+    request.addfinalizer(lambda: signal.signal(signal.SIGUSR1, previous))
+    with closing(rqlited.connect(hosts(node), autocommit=True)) as db:
+        background(lambda: wait_listed(node) and signal.pthread_kill(threading.main_thread().ident, signal.SIGUSR1))
+        with pytest.raises(SystemExit):
+            db.execute(ENDLESS_WRITE)
+    wait_until(lambda: not listed(node), "the write to stop")
+    assert node.query("SELECT a FROM t") == []
 
 
 def test_cancelled_transaction_is_not_retried(node, db):

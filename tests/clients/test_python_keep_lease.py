@@ -1,9 +1,11 @@
-"""The option keep_lease of the Python client."""
+"""The Python client keeps the write lease while its program pauses."""
 import gc
 import os
 import signal
+import sqlite3
 import subprocess
 import sys
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
@@ -17,7 +19,7 @@ from driver_fixtures import hosts, start_secure
 STOCK = "CREATE TABLE stock AS SELECT 0 AS n"
 HOLDER = """
 import sys, rqlited
-db = rqlited.connect(sys.argv[1], keep_lease=True)
+db = rqlited.connect(sys.argv[1])
 db.execute("BEGIN IMMEDIATE")
 print(flush=True)
 sys.stdin.read()
@@ -49,7 +51,7 @@ def run_writers(node, mode, url):
 
 @pytest.mark.parametrize("mode", ["threads", "asyncio", "gevent", "eventlet", "fork"])
 def test_writers_that_pause_all_commit(node, directory, mode):
-    outcomes, stalled = run_writers(node, mode, f"all:p%40ss@{start_secure(node, directory)}&keep_lease=true")
+    outcomes, stalled = run_writers(node, mode, f"all:p%40ss@{start_secure(node, directory)}")
     assert outcomes == ["committed"] * 3 or stalled
 
 
@@ -59,7 +61,7 @@ def test_heartbeats_reach_the_leader_through_a_follower(cluster):
     assert outcomes == ["committed"] * 3 or stalled
 
 
-@pytest.mark.parametrize("ending", ["off by default", "killed", "frozen", "leaked"])
+@pytest.mark.parametrize("ending", ["killed", "frozen", "leaked"])
 def test_absent_holder_loses_the_lease(node, ending):
     node.start("-tx-heartbeat-timeout", "1h")
     with ExitStack() as stack:
@@ -69,19 +71,17 @@ def test_absent_holder_loses_the_lease(node, ending):
             holder.stdout.readline()
             freeze_process(holder.pid) if ending == "frozen" else holder.send_signal(signal.SIGKILL)
         else:
-            db = rqlited.connect(hosts(node), **({"keep_lease": True} if ending == "leaked" else {}))
-            db.execute("BEGIN IMMEDIATE")
-            if ending == "leaked":
-                del db
-                gc.collect()
+            rqlited.connect(hosts(node)).execute("BEGIN IMMEDIATE")
+            gc.collect()
         node.execute(STOCK)
         assert lease(node)["expiries"] == 1
 
 
 def test_autocommit_write_outwaits_its_timeout(node):
     """With RunRequest.heartbeat, it would fail with "database is locked"."""
-    with closing(rqlited.connect(hosts(node.start()), keep_lease=True, timeout=0)) as db, closing(rqlited.connect(hosts(node))) as holder:
-        holder.execute("BEGIN IMMEDIATE")
+    with closing(rqlited.connect(hosts(node.start()), timeout=0)) as db:
+        rqlited.connect(hosts(node)).execute("BEGIN IMMEDIATE")  # leaked, so its lease expires
+        gc.collect()
         db.execute(STOCK)
     assert node.one("SELECT n FROM stock") == 0
 
@@ -92,10 +92,92 @@ def test_connections_share_one_thread(node):
 
     node.start()
     with ExitStack() as stack:
-        connections = [stack.enter_context(closing(rqlited.connect(hosts(node), keep_lease=True, concurrent=True))) for _ in range(20)]
+        connections = [stack.enter_context(closing(rqlited.connect(hosts(node), concurrent=True))) for _ in range(20)]
         gc.collect()
         threads, descriptors = count("task"), count("fd")
         for db in connections:
             db.executescript("BEGIN; CREATE TABLE t(v)")
         wait_until(lambda: count("fd") >= descriptors + 20, "a channel for each paused transaction")
         assert count("task") <= threads + 1
+
+
+def test_process_without_a_transaction_forks_and_idles_without_heartbeats(node):
+    program = """if True:
+        import os, sys, time, rqlited
+        db = rqlited.connect(sys.argv[1])
+        descriptors = len(os.listdir("/proc/self/fd"))
+        def wait_for(kind, condition):
+            while not condition(len(os.listdir("/proc/self/" + kind))):
+                time.sleep(0.01)
+        for _ in range(2):
+            db.execute("BEGIN IMMEDIATE")
+            wait_for("fd", lambda count: count > descriptors)
+            db.commit()
+            wait_for("fd", lambda count: count == descriptors)
+            if not os.fork():
+                os._exit(0)
+            wait_for("task", lambda count: count == 1)
+        """
+    program = program.replace("db = ", "rqlited._heartbeat._LINGER_SECONDS = 3600; db = ")
+    subprocess.run([sys.executable, "-c", program, hosts(node.start())], timeout=PATIENCE, check=True)
+
+
+def poll_events(connect, pause):
+    """Return the IDs that a poller sees while a slow writer and a fast one commit."""
+    def insert_fast():
+        with closing(connect()) as fast, fast:
+            fast.execute("INSERT INTO event(who) VALUES ('fast')")
+
+    def poll():
+        seen.extend(id for id, in poller.execute("SELECT id FROM event WHERE id > ? ORDER BY id", [max(seen, default=0)]))
+
+    seen = []
+    with closing(connect()) as slow, closing(connect()) as poller, ThreadPoolExecutor(1) as pool:
+        slow.execute("CREATE TABLE event(id INTEGER PRIMARY KEY AUTOINCREMENT, who)")
+        slow.execute("INSERT INTO event(who) VALUES ('slow')")
+        inserted = pool.submit(insert_fast)
+        pause(poll)
+        slow.commit()
+        inserted.result()
+        poll()
+    return seen
+
+
+def work_off_jobs(connect, pause):
+    """Return the jobs that two workers perform."""
+    def work():
+        with closing(connect()) as db:
+            db.execute("BEGIN IMMEDIATE")
+            job, = db.execute("SELECT min(id) FROM job WHERE NOT done").fetchone()
+            performed.append(job)
+            pause(lambda: None)
+            db.execute("UPDATE job SET done = 1 WHERE id = ?", [job])
+            db.commit()
+
+    performed = []
+    with closing(connect()) as db, ThreadPoolExecutor(2) as pool:
+        db.executescript("CREATE TABLE job(id, done); INSERT INTO job VALUES (1, 0), (2, 0)")
+        for worker in [pool.submit(work) for _ in range(2)]:
+            worker.exception()
+    return performed
+
+
+@pytest.mark.parametrize("program", [poll_events, work_off_jobs])
+def test_program_that_pauses_has_the_results_of_a_file(node, tmp_path, program):
+    stalled = threading.Event()
+
+    def pause(meanwhile):
+        for _ in range(20):
+            started = time.monotonic()
+            meanwhile()
+            lease(node)
+            time.sleep(0.1)
+            if time.monotonic() - started > 0.8:
+                stalled.set()
+
+    node.start()
+    with ThreadPoolExecutor(1) as pool:
+        on_file = pool.submit(program, lambda: sqlite3.connect(tmp_path / "file.db", timeout=PATIENCE), pause)
+        on_cluster = program(lambda: rqlited.connect(hosts(node)), pause)
+    assert on_file.result() == [1, 2]
+    assert on_cluster == on_file.result() or stalled.is_set()

@@ -8,9 +8,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"flag"
-	"io"
 	"math"
-	"net/http"
 	"reflect"
 	"strconv"
 	"strings"
@@ -233,22 +231,6 @@ func TestMixedValuesOfEveryLength(t *testing.T) {
 		equal(t, must(rows.SliceScan()), []any{strings.Repeat("abc", 200)[i:], int64(i + 1), raw, []byte(raw), nil, strconv.Itoa(i + 1)})
 	}
 	equal(t, i, 600)
-}
-
-func TestInterruptOptionStopsAnAbandonedWrite(t *testing.T) {
-	db := open("?interrupt=true")
-	short, cancel := context.WithCancel(ctx)
-	go func() {
-		defer cancel()
-		for listed := false; !listed; time.Sleep(20 * time.Millisecond) {
-			response := must(http.Get("http://" + *address + "/db/activity"))
-			listed = strings.Contains(string(must(io.ReadAll(response.Body))), "RECURSIVE")
-			response.Body.Close()
-		}
-	}()
-	is(t, errorOf(db.ExecContext(short, "INSERT INTO t(v) SELECT count(*) FROM ("+endless+")")), context.Canceled)
-	db.MustExec("INSERT INTO t(v) VALUES ('next')")
-	equal(t, one(db, "SELECT group_concat(v) FROM t"), "next")
 }
 
 // The driver's own interface is used, because database/sql copies blobs.

@@ -2,12 +2,17 @@
 package app
 
 import (
+	"context"
 	"database/sql"
+	"io"
+	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jmoiron/sqlx"
+	"rqlited"
 )
 
 func incrementSlowly(db *sqlx.DB, begin func(*sql.Conn) (func() error, error)) error {
@@ -26,8 +31,8 @@ func incrementSlowly(db *sqlx.DB, begin func(*sql.Conn) (func() error, error)) e
 	return commit()
 }
 
-func TestKeepLeaseOutlastsPauses(t *testing.T) {
-	db := open("?immediate=true&keep_lease=true&busy_timeout=1m")
+func TestLeaseOutlastsPauses(t *testing.T) {
+	db := open("?immediate=true&busy_timeout=1m")
 	db.MustExec(insert, 0)
 	var stalled atomic.Bool // a stall of either process rightly costs the holder its lease
 	go func() {
@@ -45,10 +50,18 @@ func TestKeepLeaseOutlastsPauses(t *testing.T) {
 		commit := func() error { return errorOf(conn.ExecContext(ctx, "COMMIT")) }
 		return commit, errorOf(conn.ExecContext(ctx, "/* comment */ begin immediate"))
 	}
+	withLargeWrite := func(conn *sql.Conn) (func() error, error) {
+		tx := must(conn.BeginTx(ctx, nil))
+		rows := must(tx.Query("UPDATE t SET v = v WHERE id = 1; UPDATE padding SET v = v RETURNING zeroblob(100000)"))
+		time.Sleep(2 * time.Second)
+		return tx.Commit, rows.Close()
+	}
+	plain := open("?busy_timeout=1m")
+	plain.MustExec("CREATE TABLE padding AS SELECT i AS v FROM (" + endless + " LIMIT 100)")
 	results := make(chan error)
 	go func() { results <- incrementSlowly(db, withMethods) }()
 	go func() { results <- incrementSlowly(db, withSQL) }()
-	go func() { results <- incrementSlowly(db, withSQL) }()
+	go func() { results <- incrementSlowly(plain, withLargeWrite) }()
 	go func() { results <- incrementSlowly(db, withMethods) }()
 	committed := int64(0)
 	for i := 0; i < 4; i++ {
@@ -61,9 +74,32 @@ func TestKeepLeaseOutlastsPauses(t *testing.T) {
 	equal(t, one(db, "SELECT v FROM t"), committed)
 }
 
-func TestLeaseIsNotKeptByDefault(t *testing.T) {
-	holder := open("?immediate=true").MustBegin()
-	defer holder.Rollback()
-	// With heartbeats, this would wait for a minute and fail.
-	is(t, errorOf(sqlx.MustOpen("rqlited", *address+"?immediate=true&busy_timeout=30s").Begin()), nil)
+func TestEndedContextStopsItsWrite(t *testing.T) {
+	db := open("")
+	for i := 0; i < 2; i++ {
+		short, cancel := context.WithCancel(ctx)
+		go func() {
+			defer cancel()
+			awaitActivity("RECURSIVE", true)
+		}()
+		is(t, errorOf(db.ExecContext(short, "INSERT INTO t(v) SELECT count(*) FROM ("+endless+")")), context.Canceled)
+		awaitActivity("RECURSIVE", false)
+	}
+	db.MustExec("INSERT INTO t(v) VALUES ('next')")
+	equal(t, one(db, "SELECT group_concat(v) FROM t"), "next")
+}
+
+func awaitActivity(text string, listed bool) {
+	for ; ; time.Sleep(20 * time.Millisecond) {
+		response := must(http.Get("http://" + *address + "/db/activity"))
+		body := string(must(io.ReadAll(response.Body)))
+		if response.Body.Close(); strings.Contains(body, text) == listed {
+			return
+		}
+	}
+}
+
+func TestOptionsWithoutEffectStayValid(t *testing.T) {
+	is(t, open("?keep_lease=true&interrupt=true").Ping(), nil)
+	is(t, sql.OpenDB(rqlited.NewConnector(rqlited.Config{Hosts: []string{*address}, KeepLease: true, Interrupt: true})).Ping(), nil)
 }
