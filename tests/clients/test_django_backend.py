@@ -153,6 +153,36 @@ def test_options_and_credentials_reach_the_connection_and_the_shell(django, node
     assert "stored" in manage(django, databases, "dbshell", input="SELECT v FROM t;\n", PATH=f"{BIN}:{os.environ['PATH']}")
 
 
+@pytest.mark.parametrize("form", ["rqlited://all:p%40ss@{}", "rqlited://{}&user=all&password=p%40ss"])
+def test_password_of_a_url_appears_in_no_error(django, node, directory, form):
+    name = form.format(start_secure(node, directory))
+    databases = {"default": {"NAME": name, "TEST": {"NAME": name + "&level=strong"}}, "unused": {"NAME": "rqlited://all:1?p%40ss@127.0.0.1:1"}}
+    shell = django.run("-m", "django", "dbshell", "--settings=shop_settings", "--", "SELECT * FROM nope", status=1,
+                       DATABASES=json.dumps(databases), PATH=f"{BIN}:{os.environ['PATH']}")
+    assert "no such table: nope" in shell and not re.search("p(@|%40)ss", shell)
+    program = """
+import sys
+from django.db import connection
+from django.views.debug import ExceptionReporter
+connection.settings_dict["OPTIONS"]["init_command"] = "SELECT * FROM nope"
+try:
+    connection.connect()
+except connection.Database.OperationalError:
+    print(ExceptionReporter(None, *sys.exc_info()).get_traceback_html())
+"""
+    report = manage(django, databases, "shell", "-c", program)
+    assert "no such table: nope" in report and "level=strong" in report and "conn_params" in report
+    assert not re.findall(".{0,80}p(?:@|%40)ss", report)
+
+
+def test_test_cluster_and_its_mirror_get_the_password_of_their_url(django, production, node, directory):
+    databases = {"default": {"NAME": url(production), "TEST": {"NAME": "rqlited://all:p%40ss@" + start_secure(node, directory)}},
+                 "replica": {"NAME": url(production), "TEST": {"MIRROR": "default"}}}
+    program = ("from django.db import connections; from django.test.utils import setup_databases; setup_databases(0, False); "
+               "print('orders:', connections['replica'].cursor().execute('SELECT count(*) FROM shop_order').fetchone())")
+    assert "orders: (0,)" in manage(django, databases, "shell", "-c", program)
+
+
 def test_aborted_transaction_raises_djangos_error_with_debug(django, node):
     program = """
 from django.db import OperationalError, connection, transaction

@@ -27,7 +27,7 @@ from django.db.backends.sqlite3 import creation
 import rqlited
 
 from .._transport import BlockingTransport, run_blocking
-from ._settings import client_options
+from ._settings import WHOLE_URLS, client_options
 
 # Virtual tables come first, because dropping one also drops its shadow tables.
 _OBJECTS = """SELECT type, name FROM sqlite_master WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite!_%' ESCAPE '!'
@@ -79,6 +79,7 @@ class DatabaseCreation(creation.DatabaseCreation):
     def set_as_test_mirror(self, primary_settings_dict: dict[str, Any]) -> None:
         self.connection.close()  # a query during an import has connected to NAME
         super().set_as_test_mirror(primary_settings_dict)
+        self.connection.settings_dict.setdefault(WHOLE_URLS, {}).update(primary_settings_dict.get(WHOLE_URLS, {}))
 
     def _identify_test_cluster(self, url: str) -> int:
         """Every host counts, because a connection can fail over to any of them."""
