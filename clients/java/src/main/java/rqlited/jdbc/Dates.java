@@ -42,15 +42,10 @@ final class Dates {
     String format = config.get(Option.DATE_STRING_FORMAT);
     customPattern = !format.equals(Option.DATE_STRING_FORMAT.defaultValue);
     try {
-      pattern = new DatePattern(format, customPattern);
+      pattern = new DatePattern(format);
     } catch (IllegalArgumentException e) {
       throw Errors.configuration("invalid date_string_format: " + e.getMessage());
     }
-  }
-
-  /** The text does not name its calendar, so a Gregorian year would be misread without an error. */
-  boolean usesOtherCalendar() {
-    return customPattern && !DatePattern.localeIsGregorian();
   }
 
   /** Without a calendar, text is in the JVM's time zone. */

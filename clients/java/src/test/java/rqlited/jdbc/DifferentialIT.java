@@ -623,14 +623,6 @@ class DifferentialIT {
                   "yyyy-MM-dd'T'HH:mm:ss" + pick("Z", "ZZ", "ZZZ", "'ZZ'"),
                   "EEE, d MMM y h:mm a",
                   "d MMMM yyy G D w k K");
-      // With a custom format and another calendar, sqlite-jdbc misreads its own text.
-      if (!pattern.endsWith(".SSS")) {
-        Locale.setDefault(
-            new Locale.Builder()
-                .setLanguageTag(tag)
-                .setUnicodeLocaleKeyword("ca", "gregory")
-                .build());
-      }
       Calendar zone =
           Calendar.getInstance(
               TimeZone.getTimeZone(

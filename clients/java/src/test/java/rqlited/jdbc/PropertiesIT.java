@@ -3,7 +3,6 @@ package rqlited.jdbc;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.assertState;
@@ -14,7 +13,6 @@ import java.nio.file.Files;
 import java.sql.BatchUpdateException;
 import java.sql.Connection;
 import java.sql.DriverManager;
-import java.sql.SQLWarning;
 import java.util.List;
 import java.util.Locale;
 import org.junit.jupiter.api.Test;
@@ -157,26 +155,6 @@ class PropertiesIT extends SingleNode {
     try (Connection plain =
         node.connectWith("ssl=false&sslmode=prefer&framework=x&user_version=x")) {
       assertTrue(plain.getWarnings().getMessage().contains("framework"));
-    }
-  }
-
-  @Test
-  void customDateFormatInAnotherCalendarCausesWarning() throws Exception {
-    String custom = "date_string_format=dd.MM.yyyy";
-    assertTrue(warningIn("th-TH", custom).getMessage().contains("u-ca-gregory"));
-    assertTrue(warningIn("ja-JP-u-ca-japanese", custom).getMessage().contains("u-ca-gregory"));
-    assertNull(warningIn("th-TH-u-ca-gregory", custom));
-    assertNull(warningIn("th-TH", "date_class=text"));
-    assertNull(warningIn("de-DE", custom));
-  }
-
-  private SQLWarning warningIn(String locale, String options) throws Exception {
-    Locale original = Locale.getDefault();
-    Locale.setDefault(Locale.forLanguageTag(locale));
-    try (Connection connection = node.connectWith(options)) {
-      return connection.getWarnings();
-    } finally {
-      Locale.setDefault(original);
     }
   }
 
