@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"sync"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -33,10 +34,15 @@ const (
 	connWindow      = 1 << 30
 	// A socket that was used this recently is assumed to be open.
 	recently = 2 * time.Millisecond
+	// The wait for a server's first frame, unless the context ends sooner.
+	settingsWait = time.Minute
 )
 
 // ErrRefused means that the server did not process the call.
 var ErrRefused = errors.New("the node is closing the connection")
+
+// clearTextPeers has the addresses that have responded to HTTP/2 without TLS.
+var clearTextPeers sync.Map
 
 // Conn is an HTTP/2 connection.
 type Conn struct {
@@ -57,6 +63,7 @@ type Conn struct {
 	lastStart     time.Time
 	draining      bool // no further call may start
 	released      bool
+	hasSettings   bool
 	writeErr      error
 }
 
@@ -100,7 +107,34 @@ func Dial(ctx context.Context, name, address string, security *tls.Config, autho
 	c.out.WriteString(http2.ClientPreface)
 	c.framer.WriteSettings(http2.Setting{ID: http2.SettingEnablePush}, http2.Setting{ID: http2.SettingInitialWindowSize, Val: streamWindow})
 	c.framer.WriteWindowUpdate(0, connWindow-defaultWindow)
+	if authorization != "" && security == nil {
+		if err := c.confirmClearText(ctx, address); err != nil {
+			c.Release()
+			return nil, err
+		}
+	}
 	return c, nil
+}
+
+// confirmClearText waits for the frame with which an HTTP/2 server begins.
+// A TLS port sends none, and so never receives a password in clear text.
+func (c *Conn) confirmClearText(ctx context.Context, address string) error {
+	if _, known := clearTextPeers.Load(address); known {
+		return nil
+	}
+	c.socket.ctx, c.socket.maxSilence = ctx, settingsWait
+	for c.flush(); !c.hasSettings; {
+		if c.readFrame() {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return errors.New("the response is not valid HTTP/2; if this port uses TLS, set tls=true")
+	}
+	c.socket.writeDeadline = time.Time{} // calls allow less silence
+	clearTextPeers.Store(address, true)
+	return nil
 }
 
 // SetHeader adds a header to all later calls, or replaces the one that it added last. An empty value changes nothing.
@@ -213,6 +247,7 @@ func (c *Conn) handle(frame http2.Frame) error {
 		}
 	case *http2.SettingsFrame:
 		if !f.IsAck() {
+			c.hasSettings = true
 			c.framer.WriteSettingsAck()
 			return f.ForeachSetting(c.apply)
 		}

@@ -15,6 +15,8 @@ import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.hc.core5.http.Header;
@@ -57,6 +59,9 @@ final class Channel implements AutoCloseable {
   /** HttpCore's FrameInputBuffer misreads bits 16 to 23 of a stream ID. */
   private static final int LAST_STREAM = 0xffff;
 
+  /** The addresses that have responded to HTTP/2 without TLS. */
+  private static final Set<InetSocketAddress> CLEAR_TEXT_PEERS = ConcurrentHashMap.newKeySet();
+
   private record EncodedHeaders(String method, String cluster, byte[] block) {}
 
   final InetSocketAddress host;
@@ -70,6 +75,7 @@ final class Channel implements AutoCloseable {
   private int connectionWindow = INITIAL_WINDOW;
   private int initialStreamWindow = INITIAL_WINDOW;
   private int connectionBytesRead;
+  private boolean withholdsLogin;
   private long usedAtMs;
   private EncodedHeaders cachedHeaders;
   private volatile boolean retired;
@@ -96,6 +102,7 @@ final class Channel implements AutoCloseable {
       byte[] login = (config.get(Option.USER) + ":" + config.get(Option.PASSWORD)).getBytes(UTF_8);
       commonHeaders.add(
           new BasicHeader("authorization", "Basic " + Base64.getEncoder().encodeToString(login)));
+      withholdsLogin = config.tls == null && !CLEAR_TEXT_PEERS.contains(host);
     }
     link =
         new Link(
@@ -122,6 +129,11 @@ final class Channel implements AutoCloseable {
 
   /** Sends a request. The cluster is the value of {@link Lineage#header}. */
   void start(String method, String cluster, byte[] message) throws IOException {
+    // A TLS port sends no SETTINGS, and so never receives the password in clear text.
+    while (withholdsLogin) {
+      link.out.flush();
+      readFrame();
+    }
     stream += 2;
     if (stream == LAST_STREAM) {
       retired = true;
@@ -426,6 +438,10 @@ final class Channel implements AutoCloseable {
         encoder.setMaxTableSize(value);
         cachedHeaders = null;
       }
+    }
+    if (withholdsLogin) {
+      withholdsLogin = false;
+      CLEAR_TEXT_PEERS.add(host);
     }
     send(FRAMES.createSettingsAck());
   }
