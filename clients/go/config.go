@@ -59,21 +59,28 @@ type Config struct {
 	AnyCluster bool
 	// Deprecated: these have no effect. Every transaction keeps its write lease, and a context that ends cancels its write.
 	KeepLease, Interrupt bool
+
+	// The options that the DSN turned off, which their environment variables must not turn on.
+	declined struct{ concurrent, transactionTemp, anyCluster bool }
 }
 
 // applyEnvironment turns options on for programs that cannot be changed.
 func (c *Config) applyEnvironment() error {
-	for variable, option := range map[string]*bool{
-		"RQLITE_CONCURRENT":       &c.Concurrent,
-		"RQLITE_TRANSACTION_TEMP": &c.TransactionTemp,
-		"RQLITE_ANY_CLUSTER":      &c.AnyCluster,
+	for _, option := range []struct {
+		variable string
+		value    *bool
+		declined bool
+	}{
+		{"RQLITE_CONCURRENT", &c.Concurrent, c.declined.concurrent},
+		{"RQLITE_TRANSACTION_TEMP", &c.TransactionTemp, c.declined.transactionTemp},
+		{"RQLITE_ANY_CLUSTER", &c.AnyCluster, c.declined.anyCluster},
 	} {
-		switch strings.ToLower(os.Getenv(variable)) {
-		case "1", "true", "on":
-			*option = true
-		case "", "0", "false", "off":
-		default:
-			return fmt.Errorf("rqlited: invalid %s: expected true or false", variable)
+		if text := os.Getenv(option.variable); text != "" {
+			on, err := parseBool(text)
+			if err != nil {
+				return fmt.Errorf("rqlited: invalid %s: %w", option.variable, err)
+			}
+			*option.value = *option.value || on && !option.declined
 		}
 	}
 	return nil
@@ -95,11 +102,14 @@ func WithImmediate(ctx context.Context) context.Context {
 	return context.WithValue(ctx, immediateKey{}, true)
 }
 
-// The message does not quote the DSN, which may contain a password.
-var errDSN = errors.New("rqlited: invalid DSN: expected rqlited://[user:password@]host[:port][,host[:port]...][?options]")
+// No message quotes the DSN or a value, which may be part of a password.
+var (
+	errDSN           = errors.New("rqlited: invalid DSN: expected rqlited://[user:password@]host[:port][,host[:port]...][?options]")
+	errUnknownOption = errors.New("unknown option")
+)
 
 // ParseDSN parses rqlited://user:password@host1:4001,host2:4001?level=none.
-// The README lists the options.
+// docs/reference/driver-options.md lists the options.
 func ParseDSN(dsn string) (Config, error) {
 	var c Config
 	hosts, query, _ := strings.Cut(strings.TrimPrefix(dsn, "rqlited://"), "?")
@@ -126,8 +136,15 @@ func ParseDSN(dsn string) (Config, error) {
 	if err != nil {
 		return c, errDSN
 	}
+	for name, values := range options {
+		options[name] = values[len(values)-1:] // the last one wins
+	}
 	for name := range options {
-		if err := c.set(name, options); err != nil {
+		err := c.set(name, options)
+		// After an unescaped ? or &, the name is the rest of a password.
+		if err == errUnknownOption && (strings.Contains(query, "@") || options.Has("password")) {
+			return c, errors.New("rqlited: unknown option in the DSN; percent-encode special characters in a password")
+		} else if err != nil {
 			return c, fmt.Errorf("rqlited: option %s: %w", name, err)
 		}
 	}
@@ -137,6 +154,10 @@ func ParseDSN(dsn string) (Config, error) {
 func (c *Config) set(name string, options url.Values) (err error) {
 	value := options.Get(name)
 	switch name {
+	case "user":
+		c.User = value
+	case "password":
+		c.Password = value
 	case "level":
 		level, ok := pb.Level_value[strings.ToUpper(value)]
 		if !ok {
@@ -144,55 +165,79 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		}
 		c.Level = Level(level)
 	case "freshness":
-		c.Freshness, err = time.ParseDuration(value)
+		c.Freshness, err = parseDuration(value)
 	case "freshness_strict":
-		c.FreshnessStrict, err = strconv.ParseBool(value)
+		c.FreshnessStrict, err = parseBool(value)
 	case "foreign_keys":
 		var on bool
 		c.Settings = "foreign_keys=0"
-		if on, err = strconv.ParseBool(value); on {
+		if on, err = parseBool(value); on {
 			c.Settings = "foreign_keys=1"
 		}
 	case "immediate":
-		c.Immediate, err = strconv.ParseBool(value)
+		c.Immediate, err = parseBool(value)
 	case "keep_lease":
-		c.KeepLease, err = strconv.ParseBool(value)
+		c.KeepLease, err = parseBool(value)
 	case "concurrent":
-		c.Concurrent, err = strconv.ParseBool(value)
+		c.Concurrent, err = parseBool(value)
+		c.declined.concurrent = !c.Concurrent
 	case "transaction_temp":
-		c.TransactionTemp, err = strconv.ParseBool(value)
+		c.TransactionTemp, err = parseBool(value)
+		c.declined.transactionTemp = !c.TransactionTemp
 	case "local_reads":
-		c.LocalReads, err = strconv.ParseBool(value)
+		c.LocalReads, err = parseBool(value)
 	case "any_cluster":
-		c.AnyCluster, err = strconv.ParseBool(value)
+		c.AnyCluster, err = parseBool(value)
+		c.declined.anyCluster = !c.AnyCluster
 	case "interrupt":
-		c.Interrupt, err = strconv.ParseBool(value)
+		c.Interrupt, err = parseBool(value)
 	case "convert_integers":
-		c.ConvertIntegers, err = strconv.ParseBool(value)
+		c.ConvertIntegers, err = parseBool(value)
 	case "busy_timeout":
+		if _, err := strconv.ParseUint(value, 10, 64); err == nil { // milliseconds, as in SQLite's PRAGMA
+			value += "ms"
+		}
 		c.BusyTimeout, err = parseWait(value)
 	case "retry_timeout":
 		c.RetryTimeout, err = parseWait(value)
 	case "statement_timeout":
-		c.StatementTimeout, err = time.ParseDuration(value)
+		c.StatementTimeout, err = parseDuration(value)
 	case "connect_timeout":
-		c.ConnectTimeout, err = time.ParseDuration(value)
+		c.ConnectTimeout, err = parseDuration(value)
 	case "tls":
 		var on bool
-		if on, err = strconv.ParseBool(value); on {
+		if on, err = parseBool(value); on {
 			c.TLS, err = loadTLS(options)
 		}
 	case "tls_ca", "tls_cert", "tls_key", "tls_server_name":
 		c.TLS, err = loadTLS(options)
 	default:
-		return errors.New("unknown option")
+		return errUnknownOption
 	}
 	return err
 }
 
+func parseBool(value string) (bool, error) {
+	switch strings.ToLower(value) {
+	case "1", "t", "true", "on", "yes":
+		return true, nil
+	case "0", "f", "false", "off", "no":
+		return false, nil
+	}
+	return false, errors.New("expected true or false")
+}
+
+func parseDuration(value string) (time.Duration, error) {
+	d, err := time.ParseDuration(value)
+	if err != nil {
+		return 0, errors.New("expected a duration such as 500ms or 2s")
+	}
+	return d, nil
+}
+
 // parseWait maps an explicit 0 to a negative duration, since 0 selects the default in a Config.
 func parseWait(value string) (time.Duration, error) {
-	d, err := time.ParseDuration(value)
+	d, err := parseDuration(value)
 	if d == 0 {
 		d = -1
 	}
@@ -211,7 +256,7 @@ func loadTLS(options url.Values) (*tls.Config, error) {
 			return nil, fmt.Errorf("no PEM certificate in %s", path)
 		}
 	}
-	if options.Has("tls_cert") || options.Has("tls_key") {
+	if options.Get("tls_cert") != "" || options.Get("tls_key") != "" {
 		pair, err := tls.LoadX509KeyPair(options.Get("tls_cert"), options.Get("tls_key"))
 		if err != nil {
 			return nil, fmt.Errorf("loading tls_cert and tls_key: %w", err)

@@ -93,7 +93,7 @@ public final class Config {
     readInitialPragmas();
     template = buildTemplate();
     tls =
-        flag(Option.TLS) || values.keySet().stream().anyMatch(o -> o.key.startsWith("tls_"))
+        flag(Option.TLS) || values.keySet().stream().anyMatch(Option::enablesTls)
             ? new Tls(this)
             : null;
     for (var property : unknownProperties.entrySet()) {
@@ -196,7 +196,8 @@ public final class Config {
     all.forEach(
         (key, value) -> {
           Option option = Option.find(key.toString());
-          if (option != null && !value.toString().isEmpty()) {
+          // An empty path may come from a variable that is not set, and must not turn TLS off.
+          if (option != null && (!value.toString().isEmpty() || option.enablesTls())) {
             values.put(option, value.toString());
           } else if (option == null && !ForeignProperties.isHarmless(key.toString())) {
             unknownProperties.put(key.toString(), value.toString());
@@ -290,7 +291,8 @@ public final class Config {
   private boolean flagOrEnvironment(Option option) throws SQLException {
     String variable = "RQLITE_" + option.name();
     String value = System.getenv(variable);
-    return flag(option) || (value != null && !value.isEmpty() && parseFlag(variable, value));
+    boolean byDefault = value != null && !value.isEmpty() && parseFlag(variable, value);
+    return values.containsKey(option) ? flag(option) : byDefault;
   }
 
   private static boolean parseFlag(String name, String value) throws SQLException {

@@ -4,7 +4,7 @@ package rqlited.jdbc.client;
 import java.util.Arrays;
 import java.util.Locale;
 
-/** The connection options and their defaults. The README describes them. */
+/** The connection options and their defaults. The manual describes them. */
 public enum Option {
   USER(""),
   PASSWORD(""),
@@ -46,6 +46,11 @@ public enum Option {
 
   Option(String defaultValue) {
     this.defaultValue = defaultValue;
+  }
+
+  /** Whether setting this option enables TLS, even with an empty value. */
+  public boolean enablesTls() {
+    return key.startsWith("tls_");
   }
 
   /** Returns null for an unknown key. */

@@ -3,6 +3,8 @@ package rqlited.jdbc.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotNull;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.sql.SQLException;
@@ -11,6 +13,7 @@ import java.util.Properties;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import rqlited.jdbc.Driver;
 
 class ConfigTest {
 
@@ -27,6 +30,19 @@ class ConfigTest {
     assertEquals(
         "jdbc:rqlited:sqlite://a?level=none",
         new Config("jdbc:rqlited://u:x@a?Password=y&level=none", new Properties()).publicUrl());
+  }
+
+  @Test
+  void emptyTlsPropertyEnablesTlsButTheOfferedDefaultsDoNot() throws Exception {
+    Properties properties = new Properties();
+    for (var offered : new Driver().getPropertyInfo("jdbc:rqlited://a", null)) {
+      if (offered.value != null) {
+        properties.setProperty(offered.name, offered.value);
+      }
+    }
+    assertNull(new Config("jdbc:rqlited://a", properties).tls);
+    properties.setProperty("tls_ca", "");
+    assertNotNull(new Config("jdbc:rqlited://a", properties).tls);
   }
 
   @ParameterizedTest
