@@ -22,6 +22,7 @@ SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "8
 SCRATCH = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 HERE = Path(__file__).parent
 CHANGES_SCHEMA = re.compile("CREATE|DROP|ALTER|PRAGMA.*=")
+NEEDS_NO_LEASE = re.compile(r"SELECT|BEGIN$|COMMIT|END|ROLLBACK|SAVEPOINT|RELEASE|PRAGMA [^=]*$")
 RECONNECT = []  # in place of a step's statements
 
 
@@ -53,6 +54,13 @@ def exclusion_for_run(statements, theirs):
     """The same for rqlite-run. theirs: what the other connection's transaction has run."""
     if theirs and any(map(CHANGES_SCHEMA.match, theirs + statements)) and not all(sql.startswith("SELECT") for sql in statements):
         return "DDL on TEMP, DDL without effect and a PRAGMA in a transaction take the write lease"
+    return None
+
+
+def exclusion_for_heartbeats(statements, theirs):
+    """The same for the Python and Go drivers, whose lease does not expire while one thread drives the other connection."""
+    if not all(map(NEEDS_NO_LEASE.match, theirs)) and not all(map(NEEDS_NO_LEASE.match, statements)):
+        return "a write that fails to prepare or has no effect takes the write lease, but no lock in SQLite"
     return None
 
 
@@ -102,6 +110,8 @@ class Comparison:
                 if outcome and exclusion(self.client, statements, outcome, earlier[index], before_main[1 - index]):
                     return
                 if outcome and self.client == "run" and exclusion_for_run(statements, earlier[1 - index]):
+                    return
+                if outcome and self.client in ("rqlited", "go") and exclusion_for_heartbeats(statements, earlier[1 - index]):
                     return
                 earlier[index] = earlier[index] + statements if outcome and not outcome.autocommit else []
                 pending = earlier[index] and pair.send(index, ["-- has snapshot"]).rows == ["0"]
