@@ -9,6 +9,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -84,6 +85,22 @@ def test_autocommit_write_outwaits_its_timeout(node):
         gc.collect()
         db.execute(STOCK)
     assert node.one("SELECT n FROM stock") == 0
+
+
+@pytest.mark.parametrize("isolation_level", ["", "IMMEDIATE"])
+def test_invalid_write_blocks_no_other_writer(node, tmp_path, isolation_level):
+    node.start()
+    for connect in partial(sqlite3.connect, tmp_path / "file.db"), partial(rqlited.connect, hosts(node)):
+        with closing(connect(isolation_level=isolation_level)) as db, closing(connect(timeout=0)) as other:
+            db.execute(STOCK)
+            for invalid in partial(db.execute, "DELETE FROM missing"), partial(db.executemany, "INSERT INTO missing VALUES (?)", zip(range(2000))):
+                with pytest.raises(sqlite3.OperationalError, match="no such table"):
+                    invalid()
+                other.execute("UPDATE stock SET n = n + 1")
+                other.commit()
+                db.execute("DELETE FROM stock")
+                db.rollback()
+            assert db.execute("SELECT n FROM stock").fetchall() == [(2,)]
 
 
 def test_connections_share_one_thread(node):
