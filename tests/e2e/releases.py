@@ -103,7 +103,8 @@ def rows(node):
     tables += version21.TABLES if [version21.TABLES[0]] in names else []
     tables += version22.TABLES if [version22.TABLES[0]] in names else []
     tables += version23.TABLES if [version23.TABLES[0]] in names else []
-    return {table: node.query(f"SELECT rowid, * FROM {table} ORDER BY 1", params="?level=none") for table in tables}
+    columns = {"corrected": "CAST(v AS TEXT), truth"}  # its blob was recorded as text
+    return {table: node.query(f"SELECT rowid, {columns.get(table, '*')} FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
 
 def files(directory):

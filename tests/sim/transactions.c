@@ -464,8 +464,12 @@ void __wrap_lease_submit(struct lease *lease, struct request_execute *c, uint64_
         struct sim *w =
             host_running(((struct serve *)c->base.owner)->o.raft, NULL, NULL)->w;
 
-        if (w->c.transactions)
-            w->txs[strtoull(q->request->tx, NULL, 16) - 1]->leased = true;
+        if (w->c.transactions) {
+            struct tx *t = w->txs[strtoull(q->request->tx, NULL, 16) - 1];
+
+            /* Any other has taken the lease for its ticket, after its first read. */
+            t->leased = t->immediate;
+        }
         w->stats.tx_leased++;
     }
     __real_lease_submit(lease, c, now_ms);

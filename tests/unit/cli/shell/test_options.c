@@ -155,7 +155,7 @@ static void the_environment_names_a_host(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
         struct options o;
-        assert_int_equal(parse(&o, "-i", rows[i].value, NULL), ERR_OK);
+        assert_int_equal(parse(&o, "-q", rows[i].value, NULL), ERR_OK);
         assert_string_equal(o.scheme, rows[i].scheme);
         assert_string_equal(o.host, rows[i].host);
         assert_int_equal(o.port, rows[i].port);

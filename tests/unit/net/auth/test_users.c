@@ -166,9 +166,8 @@ static void what_is_hardly_meant_is_told(void **state)
         {"[]", "there is no user in it, so nobody may do anything"},
         {"[{\"username\":\"a\",\"perms\":[\"qurey\"]}]",
          "entry 1 grants the permission \"qurey\", which does not exist; there are all, "
-         "join, join-read-only, join-read-replica, remove, execute, query, status, "
-         "ready, "
-         "backup, load, snapshot, leader-ops, ui, promote, demote"},
+         "join, join-read-only, join-read-replica, remove, execute, query, changes, "
+         "status, ready, backup, load, snapshot, leader-ops, ui, promote, demote"},
         {"[{\"username\":\"*\"},{\"user\":\"b\",\"pass\":\"c\"}]",
          "entry 2 has no \"username\""},
         {"[{\"username\":\"a\",\"password\":\"p\"},{\"username\":\"a\",\"password\":"
