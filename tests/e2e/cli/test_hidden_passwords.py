@@ -14,7 +14,7 @@ SHELL = [["-u", LOGIN, "HOST"], ["--user", LOGIN, "HOST"], [f"--user={LOGIN}", "
 
 
 def observe(*command):
-    """Runs the command against a silent server. Returns its arguments as ps shows them, and its first bytes."""
+    """Runs the command against a silent server. Returns its arguments as ps shows them, and its first bytes after any probe."""
     with socket.create_server(("127.0.0.1", 0)) as server:
         server.settimeout(PATIENCE)
         words = [str(word).replace("HOST", f"127.0.0.1:{server.getsockname()[1]}") for word in command]
@@ -22,7 +22,11 @@ def observe(*command):
             try:
                 with server.accept()[0] as connection:
                     connection.settimeout(PATIENCE)
-                    return Path(f"/proc/{process.pid}/cmdline").read_text(encoding="utf-8"), connection.recv(65536)
+                    shown, request = Path(f"/proc/{process.pid}/cmdline").read_text(encoding="utf-8"), connection.recv(65536)
+                    if request.startswith(b"GET /readyz"):
+                        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+                        request = connection.recv(65536)
+                    return shown, request
             finally:
                 process.kill()
 
