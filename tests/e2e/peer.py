@@ -79,9 +79,12 @@ class Hello:
 
 def node_part(like, proof, secret=None, challenge=b"c" * 16, key=b"k" * 32, bound=1, rules=SAME):
     """What a node adds to its hello, with the settings of another's.  rules: its state machine version, or None for none."""
-    version = like.node[-4:] if rules is SAME else b"" if rules is None else struct.pack("<I", rules)
+    end = 76  # of the settings, which end with two texts
+    for _ in range(2):
+        end += 2 + struct.unpack_from("<H", like.node, end)[0]
+    version = like.node[end + 8:] if rules is SAME else b"" if rules is None else struct.pack("<I", rules)
     return (bytes([proof]) + challenge + key + struct.pack("<QQ", like.secret if secret is None else secret, 0)
-            + like.node[65:-12] + struct.pack("<Q", bound) + version)
+            + like.node[65:end] + struct.pack("<Q", bound) + version)
 
 
 def hello(kind=CALLS, cluster=0, name="", address="", software="test", node=b""):

@@ -44,6 +44,21 @@ static void unused_temp_add(struct survey *s, const struct sql_class *c)
     s->no_memory |= !kept || !object || map_put(&s->unused, kept, len, object, NULL);
 }
 
+/* A table of one column with a CHECK is an assertion: an INSERT into it stops a script. */
+static bool unused_temp_is_assertion(const struct sql_class *c, const char *end)
+{
+    const char *at = c->name.at + c->name.len;
+    bool has_check = false;
+    int depth = 0;
+
+    for (struct db_token t; sql_token(&at, end, &t);) {
+        if (depth == 1 && sql_token_is(&t, ",")) return false;
+        has_check |= depth == 1 && sql_token_is(&t, "check");
+        depth += sql_token_is(&t, "(") - sql_token_is(&t, ")");
+    }
+    return has_check;
+}
+
 /* Creating or filling a table is no use of it, and main.t is another table. */
 static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
                                   const char *sql, const char *end)
@@ -93,7 +108,8 @@ static void unused_temp_see(struct survey *s, const char *sql, const char *end)
         s->trigger.name.len = 0;
     if (s->unused.count > 0 || s->trigger.name.len > 0)
         unused_temp_see_names(s, &c, sql, end);
-    if (sql_creates_temp(&c) && c.name.len > 0) unused_temp_add(s, &c);
+    if (sql_creates_temp(&c) && c.name.len > 0 && !unused_temp_is_assertion(&c, end))
+        unused_temp_add(s, &c);
 }
 
 static const char *unused_temp_report(const struct survey *s)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/sql/dump_order.h"
 
+#include <sqlite3.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/base/arena.h"
@@ -21,6 +23,7 @@ struct dump {
     size_t n_missing; /* tables that were dropped, and not yet created */
     bool has_triggers;
     bool child_first;
+    struct buf *check;
 };
 
 /* NULL when out of memory. */
@@ -92,6 +95,27 @@ static bool dump_order_only_adds(const struct sql_class *c, const char *sql,
     return true;
 }
 
+/* Only a constraint can raise an error outside a trigger. */
+static const char check_start[] =
+    "CREATE TEMP TABLE _rqlite_orphans(n CONSTRAINT \"FOREIGN KEY constraint failed\" "
+    "CHECK(0));";
+static const char check_end[] = "DROP TABLE temp._rqlite_orphans";
+
+static void dump_order_add_check(struct dump *d, const struct db_token *name)
+{
+    char *text = sql_token_text(name);
+    char *sql = sqlite3_mprintf("INSERT INTO temp._rqlite_orphans SELECT 1 FROM "
+                                "pragma_foreign_key_check(%Q);",
+                                text);
+
+    if (text && sql)
+        buf_append_str(d->check, sql);
+    else
+        d->check->error = ERR_NOMEM;
+    sqlite3_free(sql);
+    free(text);
+}
+
 static bool dump_order_insert(struct dump *d, const struct db_token *name)
 {
     struct table *t = dump_order_table(d, name);
@@ -102,6 +126,7 @@ static bool dump_order_insert(struct dump *d, const struct db_token *name)
     t->filled = true;
     d->filling = t;
     const char *at = t->definition;
+    bool has_parents = false;
 
     for (struct db_token word; sql_token(&at, t->definition_end, &word);) {
         if (!sql_token_is(&word, "references") ||
@@ -110,8 +135,9 @@ static bool dump_order_insert(struct dump *d, const struct db_token *name)
         struct table *parent = dump_order_table(d, &word);
 
         if (!parent) return false;
-        parent->has_children = true;
+        has_parents = parent->has_children = true;
     }
+    if (has_parents) dump_order_add_check(d, name);
     return true;
 }
 
@@ -122,6 +148,7 @@ static bool dump_order_see(struct dump *d, const char *sql, const char *end)
 
     if (c.verb == SQL_PRAGMA)
         return c.value.len == 0 || !sql_token_names(&c.name, "foreign_keys");
+    if (c.verb == SQL_VACUUM || c.verb == SQL_ATTACH) return false; /* no transaction */
     if (c.verb < SQL_INSERT || c.verb > SQL_ALTER) return true;
     if (c.name.len == 0) return false;
     if (c.verb == SQL_INSERT && (sql_token_names(&c.name, "sqlite_master") ||
@@ -139,16 +166,18 @@ static bool dump_order_see(struct dump *d, const char *sql, const char *end)
     }
 }
 
-bool dump_order_needs_keys_off(const char *sql, const char *end)
+bool dump_order_defers_keys(struct buf *check, const char *sql, const char *end)
 {
-    struct dump d = {0};
+    struct dump d = {.check = check};
     bool is_dump = true;
 
     map_init(&d.tables, rand_entropy());
     arena_init(&d.arena, 0);
+    buf_append_str(check, check_start);
     for (size_t len; is_dump && (len = sql_next_statement(&sql, end)) > 0; sql += len)
         is_dump = dump_order_see(&d, sql, sql + len);
     map_fini(&d.tables);
     arena_fini(&d.arena);
-    return is_dump && d.child_first && d.n_missing == 0;
+    buf_append(check, check_end, sizeof check_end);
+    return is_dump && d.child_first && d.n_missing == 0 && !buf_error(check);
 }

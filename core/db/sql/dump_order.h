@@ -8,8 +8,11 @@
 
 #include <stdbool.h>
 
+#include "core/base/buf.h"
+
 /* Whether the script only creates tables and fills each in one go, does not set foreign_keys,
- * and may insert a row before its parent. False when out of memory. */
-bool dump_order_needs_keys_off(const char *sql, const char *end);
+ * and may insert a row before its parent. If so, check has NUL-terminated statements that fail
+ * if such a row has no parent at the end. False when out of memory. */
+bool dump_order_defers_keys(struct buf *check, const char *sql, const char *end);
 
 #endif

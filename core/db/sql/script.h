@@ -17,7 +17,9 @@ struct script_says script_read_says(const char *sql, const char *end);
 /* Append the script to out as one transaction, with the same line numbers. Its own
  * transactions become savepoints. Leading settings stay outside, where they take effect.
  * keys: foreign keys are enforced at its start. Returns false if they would stay enforced
- * for a statement that the script runs without them. */
-bool script_make_atomic(struct buf *out, const char *sql, const char *end, bool keys);
+ * for a statement that the script runs without them. The statements of check, which may be
+ * empty, run last. */
+bool script_make_atomic(struct buf *out, const char *sql, const char *end, bool keys,
+                        const char *check);
 
 #endif

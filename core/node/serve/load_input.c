@@ -121,7 +121,7 @@ static void load_text_put_settings(struct buf *out, uint64_t settings)
 
 static enum err load_text_apply_options(struct load_text **text,
                                         const struct script_options *o, const char *dir,
-                                        struct why *why)
+                                        struct buf *scratch, struct why *why)
 {
     enum { SLACK = 4096 };
     struct load_text *from = *text;
@@ -130,13 +130,16 @@ static enum err load_text_apply_options(struct load_text **text,
     int own = conn_settings_get(o->conn_settings, CONN_FOREIGN_KEYS);
     bool keys = own == CONN_UNSET ? o->cluster_keys : own != 0;
     uint64_t settings = o->conn_settings;
+    const char *check = "";
 
-    if (keys && own == CONN_UNSET && dump_order_needs_keys_off(from->data, end)) {
+    if (keys && own == CONN_UNSET && dump_order_defers_keys(scratch, from->data, end)) {
         settings = conn_settings_with(settings, CONN_FOREIGN_KEYS, 0);
         keys = false;
+        wrap = true;
+        check = (const char *)scratch->data;
     }
     if (!wrap && !conn_settings_any(settings)) return ERR_OK;
-    for (size_t cap = from->len + SLACK;; cap *= 2) {
+    for (size_t cap = from->len + strlen(check) + SLACK;; cap *= 2) {
         struct load_text *to = load_text_new(cap, dir, why);
 
         if (!to) return why->code;
@@ -145,7 +148,7 @@ static enum err load_text_apply_options(struct load_text **text,
         if (conn_settings_any(settings)) load_text_put_settings(&out, settings);
         if (!wrap) {
             buf_append(&out, from->data, from->len);
-        } else if (!script_make_atomic(&out, from->data, end, keys)) {
+        } else if (!script_make_atomic(&out, from->data, end, keys, check)) {
             load_text_free(to);
             return why_set(
                 why, ERR_INVALID,
@@ -184,5 +187,9 @@ enum err load_text_read(struct load_text **out, const struct load_input *in,
                        (size_t)(nul - t->data) + 1);
     if (encoding_check(t->data, t->len, why)) return why->code;
     t->len = sql_undo_windows(t->data, t->len);
-    return load_text_apply_options(out, options, in->scratch_dir, why);
+    struct buf scratch = {0};
+    enum err e = load_text_apply_options(out, options, in->scratch_dir, &scratch, why);
+
+    buf_fini(&scratch);
+    return e;
 }

@@ -51,3 +51,13 @@ def test_other_scripts_obey_foreign_keys(node):
         assert REFUSED in load(node, text), text
     assert REFUSED in load(node, CHILD + PARENT + ROWS, "?settings=foreign_keys=1")
     assert REFUSED in node.post("/db/load", tree + orphan).text
+
+
+def test_a_dump_with_an_orphan_stores_nothing(node):
+    node.start("-fk")
+    tree = "CREATE TABLE tree(id PRIMARY KEY, up REFERENCES tree); INSERT INTO tree VALUES(1, NULL); INSERT INTO tree VALUES(2, %d);"
+    orphan = CHILD + "INSERT INTO address VALUES(9);" + PARENT
+    for text in tree % 99, tree % 1 + orphan, f"BEGIN; {orphan} COMMIT; -- the end":
+        assert REFUSED in load(node, text), text
+        assert node.query("SELECT name FROM sqlite_schema") == []
+    assert "error" not in load(node, "PRAGMA foreign_keys=OFF;" + orphan)

@@ -9,10 +9,11 @@ UNUSED = [
     [COPY], [COPY, "DROP TABLE p"], ["SELECT 1; " + COPY], ["/* c */ create table TEMP.[x y](a)"], ["CREATE TEMPORARY VIEW v AS SELECT 1"], [TRIGGER],
     ["CREATE TEMP TABLE bak(a)", "CREATE INDEX i ON bak(a)", "INSERT INTO bak SELECT * FROM p"],
     ["CREATE TEMP TABLE p AS SELECT * FROM p", "DELETE FROM main.p"], [COPY, "CREATE TEMP VIEW v AS SELECT * FROM bak"],
-    ["BEGIN", COPY, "COMMIT"], ["SAVEPOINT s", COPY, "RELEASE s"], [COPY, "DROP TABLE bak", COPY],
+    ["CREATE TEMP TABLE bak(a CHECK(a > 0), b)", "INSERT INTO bak SELECT a, a FROM p"], ["BEGIN", COPY, "COMMIT"], ["SAVEPOINT s", COPY, "RELEASE s"], [COPY, "DROP TABLE bak", COPY],
     [*(f"CREATE TEMP TABLE t{i}(a); DROP TABLE t{i}" for i in range(20)), COPY],
 ]
 USED = [
+    ["CREATE TEMP TABLE ok(n CHECK(n IN (0, 1)))", "INSERT INTO ok SELECT count(*) FROM pragma_foreign_key_check"],
     [COPY, 'SELECT * FROM "BAK"'], [COPY + "; DROP TABLE temp.bak"], [COPY, "INSERT INTO bak VALUES(1) RETURNING a"], [TRIGGER, WRITE],
     [TRIGGER, "DROP TRIGGER g"], [COPY, "SELECT name FROM temp.sqlite_schema"], [COPY, "PRAGMA table_info('bak')"], ["BEGIN", COPY, "ROLLBACK"],
     ["CREATE TABLE temperature(temp)", "INSERT INTO temperature VALUES('; CREATE TEMP TABLE x(a)')"],
