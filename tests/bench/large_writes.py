@@ -112,7 +112,7 @@ def measure_import(base: Path, source: Path, report: Any) -> None:
             host = base / "cluster/host"
             host.mkdir()
             shutil.copy(source, host / "app.db")
-            command = [*launcher(cluster), "--pages", "--import"]
+            command = [*launcher(cluster), "--pages", "--app", "import", "--import"]
             imports.append(measure(cluster, partial(subprocess.run, command, cwd=host, check=True, stderr=subprocess.DEVNULL), snapshot=True))
     load, pages = median(loads), median(imports)
     report.add(f"--pages import of {IMPORT_MB} MB, x /db/load's rate", f"{load.seconds / pages.seconds:.2f} x", ">= 0.7 x",

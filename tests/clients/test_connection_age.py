@@ -98,6 +98,6 @@ def test_launcher_stream_ids_cross_their_boundaries(app, bits):  # noqa: F811
     preload, log = app.directory / "first_stream.so", app.directory / "connections"
     subprocess.check_call(["cc", "-shared", "-fPIC", Path(__file__).with_name("first_stream.c"), "-lnghttp2", "-o", preload])
     app.env |= {"LD_PRELOAD": f"{app.env.get('LD_PRELOAD', '')} {preload}", "FIRST_STREAM": str(2**bits - 11)}
-    db = app.connect("--pages")
+    db = app.connect("--pages", "--app", "app")
     assert db("CREATE TABLE t(v)", *["INSERT INTO t VALUES(1)"] * 60, "SELECT count(*) FROM t") == [(60,)]
     assert log.stat().st_size >= (10 if bits == 31 else 1)

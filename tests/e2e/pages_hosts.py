@@ -28,7 +28,7 @@ LONG_LEASE, SHORT_LEASE = ("--lease", "120s"), ("--lease", "5s")
 
 @functools.cache
 def missing_support():
-    done = subprocess.run([LAUNCHER, "--pages", "--nodes", "127.0.0.1:0", "--timeout", "0", "--db", "unused", "--", "true"],
+    done = subprocess.run([LAUNCHER, "--pages", "--app", "unused", "--nodes", "127.0.0.1:0", "--timeout", "0", "--db", "unused", "--", "true"],
                           capture_output=True, text=True, check=False)
     return done.stderr.strip() if "the program was not started" in done.stderr else None
 
@@ -99,7 +99,8 @@ class Host:
     def command(self, words, flags):
         nodes = ",".join(f"127.0.0.1:{port}" for port in self.ports or [node.http for node in self.site.nodes])
         files = [word for name in self.site.files for word in ("--db", name)]
-        return [self.site.launcher, "--pages", "--nodes", nodes, *files, *self.site.flags, *LONG_LEASE, *flags, "--", *words]
+        app = ["--app", Path(self.site.files[0]).name] if self.site.files else []
+        return [self.site.launcher, "--pages", "--nodes", nodes, *app, *files, *self.site.flags, *LONG_LEASE, *flags, "--", *words]
 
     def outside(self, *words, status=0, user=USER, **options):
         """Runs a command without the launcher."""

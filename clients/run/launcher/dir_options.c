@@ -166,7 +166,6 @@ enum err dir_options_read(struct options *options, struct why *why)
                    ? why_set(why, ERR_INVALID,
                              "--exclude, --max-size and --state need --dir")
                    : ERR_OK;
-    /* Version 1.1 refuses a directory application only under the same name. */
     if (!config.text[CONFIG_APP] && !is_exec)
         return why_set(why, ERR_INVALID,
                        "--dir needs --app NAME, the same on every host");

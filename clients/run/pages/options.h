@@ -34,7 +34,7 @@ struct pages_options {
     char **paths; /* absolute, without links */
     size_t n_paths;
     struct directory_options directory;
-    const char *app; /* NULL for the default */
+    const char *app; /* NULL only for PAGES_EXEC, or the status of all */
     int64_t lease_ms, priority;
     bool import;
     char **command; /* empty to import only */

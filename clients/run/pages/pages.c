@@ -48,31 +48,18 @@ static enum err pages_name_files(struct store *store, const struct pages_options
     return options->directory.path ? store_add_file(store, STORE_DIRECTORY, why) : ERR_OK;
 }
 
-/* By default an application is named after its first file, or was after another one. */
 static enum err pages_find_application(struct store *store,
                                        const struct pages_options *options,
                                        struct why *why)
 {
-    if (options->app && strlen(options->app) >= sizeof store->name)
+    if (strlen(options->app) >= sizeof store->name)
         return why_set(why, ERR_INVALID, "--app is too long");
-    if (options->app) {
-        snprintf(store->name, sizeof store->name, "%s", options->app);
-        return store_read(store, why);
-    }
-    for (size_t i = 0; i < options->n_paths; i++) {
-        snprintf(store->name, sizeof store->name, "%s", basename(store->files[i].name));
-        if (store_read(store, why)) return why->code;
-        if (store->app.exists) return ERR_OK;
-    }
-    snprintf(store->name, sizeof store->name, "%s", basename(store->files[0].name));
-    return ERR_OK;
+    snprintf(store->name, sizeof store->name, "%s", options->app);
+    return store_read(store, why);
 }
 
-static enum err pages_check_mode(const struct store *store,
-                                 const struct pages_options *options, struct why *why)
+static enum err pages_check_paths(const struct pages_options *options, struct why *why)
 {
-    struct catalog catalog = {0};
-    bool has_data = false;
     struct stat info;
 
     for (size_t i = 0; i < options->n_paths; i++) {
@@ -89,25 +76,15 @@ static enum err pages_check_mode(const struct store *store,
             return why_set(why, ERR_INVALID, "--db %s is not a regular file%s", path,
                            S_ISDIR(info.st_mode) ? "; --dir replicates a directory" : "");
         if (*options->command && preflight_database(path, why)) return why->code;
-        has_data |= local_has_data(path);
     }
-    if (store->app.exists || has_data || options->app || options->import) return ERR_OK;
-    if (catalog_read(&store->source, &catalog, why)) return why->code;
-    return catalog.has_tables ? why_set(why, ERR_EXISTS,
-                                        "the cluster has tables, as with statement "
-                                        "forwarding, but no pages of %s; "
-                                        "omit --pages to use those tables, or start an "
-                                        "empty database beside them "
-                                        "with --app NAME",
-                                        store->name)
-                              : ERR_OK;
+    return ERR_OK;
 }
 
 static enum err pages_run(struct application *app, struct fd_range range, int *status,
                           struct why *why)
 {
     struct directory directory;
-    enum err e = pages_check_mode(&app->store, app->options, why);
+    enum err e = pages_check_paths(app->options, why);
 
     app->locals = calloc(app->n_files + 1, sizeof *app->locals);
     app->replicas = calloc(app->n_files + 1, sizeof *app->replicas);
@@ -176,10 +153,8 @@ static enum err pages_start(struct application *app, int *status, struct why *wh
          pages_open_backup(&store->source, options->backup_path, why)))
         return why->code;
     if (catalog_probe(&store->source, &catalog, why)) return why->code;
-    if (!options->app && !options->n_paths)
-        return status_print(store, options, status, why);
+    if (!options->app) return status_print(store, options, status, why);
     if (pages_find_application(store, options, why)) return why->code;
-    monitor_name(store->name);
     return options->action == PAGES_RUN ? pages_run(app, range, status, why)
                                         : commands_run(store, options, status, why);
 }
@@ -229,9 +204,7 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     *status = preflight_command(options, why);
     if (*status) report("%s", why->text);
     if (*status && !pages_would_stand_by(&app)) return ERR_OK;
-    monitor_name(options->app       ? options->app
-                 : options->n_paths ? basename(options->paths[0])
-                                    : "");
+    monitor_name(options->app ? options->app : "");
     if (*options->command && options->http &&
         monitor_serve(options->http, options->lease_ms, options->directory.path, why))
         return why->code;

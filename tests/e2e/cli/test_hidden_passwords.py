@@ -47,5 +47,5 @@ def test_rqbench_hides_the_password():
 def test_the_launcher_hides_the_password(directory, words):
     launcher = Path(BIN, "rqlite-run")
     build_parts.require(launcher, "rqlite-run")
-    shown, _ = observe(launcher, "--pages", "--nodes", "HOST", "--db", Path(directory, "app.db"), *words, "--", "true")
+    shown, _ = observe(launcher, "--pages", "--app", "app", "--nodes", "HOST", "--db", Path(directory, "app.db"), *words, "--", "true")
     assert "s3cr" not in shown and "admin:" in shown

@@ -47,7 +47,7 @@ def accept(listener, status, dropped):
 def test_the_program_does_not_start_with_an_old_server(empty_site, mode, status, dropped):  # noqa: F811
     with socket.create_server(("127.0.0.1", 0)) as listener:
         threading.Thread(target=accept, args=(listener, status, dropped), daemon=True).start()
-        launcher = [empty_site.launcher, "--pages"] if mode == "pages" else [forwarder()]
+        launcher = [empty_site.launcher, "--pages", "--app", "app.db"] if mode == "pages" else [forwarder()]
         done = empty_site.operator.outside(*launcher, "--nodes", f"127.0.0.1:{listener.getsockname()[1]}", "--timeout", "1s",
                                            "--db", "app.db", "echo", "started", status=125)
         listener.shutdown(socket.SHUT_RDWR)

@@ -120,7 +120,7 @@ def test_export_reads_a_backup_and_overwrites_nothing(site, node):
     (host / "backup.db").write_bytes(node.get("/db/backup").body)
     host.run(SQLITE3, "app.db", "INSERT INTO t VALUES(2)")
     node.stop()
-    offline = site.launcher, "--pages", "--db", "app.db", "--from"
+    offline = site.launcher, "--app", "app.db", "--db", "app.db", "--from"
     host.outside(*offline, "backup.db", "--export", "old.db")
     assert query(host / "old.db", "SELECT v FROM t") == [(1,)]
     assert "8192 bytes" in host.outside(*offline, "backup.db", "--status").stdout
@@ -157,7 +157,6 @@ def test_changing_modes_takes_an_export_and_an_import(site, node):
     second.run(flags=["--reset"])
     assert forward(second, "--import", SQLITE3, "app.db", "INSERT INTO t VALUES(2) RETURNING v").stdout == "2\n"
     assert "placeholder" in second.run("true", status=125).stderr
-    assert "omit --pages" in site.host().run("true", status=125).stderr
     (second / "app.db").write_bytes(node.get("/db/backup").body)
     second.run(flags=["--import"])
     assert site.stored() == [1, 2]

@@ -65,7 +65,7 @@ def test_an_abbreviation_must_be_a_unique_prefix(launch):
 @pytest.mark.exhaustive
 def test_a_value_that_is_no_file_name_is_refused(site, node, launch):
     site.operator.outside("sh", "-c", "mkdir tenants; touch tenants/a.db")
-    run = "--pages", "--lease", "1s", "--nodes", f"127.0.0.1:{node.http}", "true"
+    run = "--pages", "--app=app", "--lease=1s", "--nodes", f"127.0.0.1:{node.http}", "true"
     for value, text in {"app.db\r": r"app.db\x0d has a control character", "tenants/*.db": "pattern", "tenants/[ab].db": "pattern",
                         "{a,b}.db": "pattern", "file:app.db": "URI", "sqlite:///app.db": "URI", "a.db,b.db": "list", "a.db b.db": "list",
                         '"app.db"': "quotes", "app.db ": "space", "~/app.db": "shell", "$HOME/app.db": "shell"}.items():
@@ -76,11 +76,11 @@ def test_a_value_that_is_no_file_name_is_refused(site, node, launch):
 
 def test_a_new_database_may_have_an_unusual_path(site, node, launch):
     site.operator.outside("sh", "-c", "mkdir '$data'; echo text >server; sqlite3 main 'CREATE TABLE t(v)'")
-    run = "--pages", "--nodes", f"127.0.0.1:{node.http}", "/no/such/program"
+    run = "--pages", "--app=app", "--nodes", f"127.0.0.1:{node.http}", "/no/such/program"
     for value in "$data/app.db", "server data.db":
         launch("--db", value, *run, status=127)
     assert "is a list" in launch("--db", "main,other", *run)
-    assert "control character" not in launch("--db", "a\tb.db", *run[1:], "a\tb.db", status=None)
+    assert "control character" not in launch("--db", "a\tb.db", *run[2:], "a\tb.db", status=None)
 
 
 @pytest.mark.parametrize("name", ["a.db,b.db", "what?\n.db", "file:x.db"])
@@ -90,3 +90,13 @@ def test_a_database_that_has_such_a_name_is_replicated(site, name):
     first.outside(SQLITE3, first / name, "CREATE TABLE t AS SELECT 5 v")
     first.run(flags=["--import"])
     assert second.run("sh", "-c", 'for each in *.db; do sqlite3 "./$each" "SELECT v FROM t"; done').stdout == "5\n"
+
+
+def test_an_application_is_never_chosen_by_the_name_of_its_file(site, node, launch):
+    site.create("CREATE TABLE t AS SELECT 'shop' v")
+    site.operator.outside(SQLITE3, "app.db", "CREATE TABLE t AS SELECT 'blog' v")
+    flags = "--pages", "--nodes", f"127.0.0.1:{node.http}", "--db", "app.db"
+    for action in ["true"], ["--import"], ["--reset"], ["--export", "copy.db"], ["--move-to", "host"]:
+        assert "needs --app" in launch(*flags, *action)
+    assert os.listdir(site.operator.directory) == ["app.db"] and site.stored() == ["shop"]
+    assert site.operator.outside(site.launcher, *flags, "--status").stdout.startswith("app.db: ")

@@ -22,7 +22,7 @@ while not select.select([0], [], [], 0.01)[0]:
     print(os.getpid(), flush=True)
 print(db.execute("SELECT count(*) FROM t").fetchone()[0])
 """
-MODES = {"forwarding": ["--db", "data/app.db"], "pages": ["--pages", "--db", "data/app.db", "--import", "--lease", "120s"],
+MODES = {"forwarding": ["--db", "data/app.db"], "pages": ["--pages", "--app", "app", "--db", "data/app.db", "--import", "--lease", "120s"],
          "dir": ["--dir", "data", "--app", "app", "--import", "--lease", "120s"]}
 
 

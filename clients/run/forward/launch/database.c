@@ -30,11 +30,11 @@ static enum err database_check_mode(const char *path, const struct catalog *cata
 
     free(apps.list);
     if (e || apps.n == 0) return e;
-    return why_set(why, ERR_EXISTS,
-                   "the cluster stores %s as pages; nothing was changed; add --pages, or "
-                   "change modes "
-                   "with --pages --export, --pages --reset and --import",
-                   path);
+    return why_set(
+        why, ERR_EXISTS,
+        "the cluster stores %s as pages; nothing was changed; add --pages and --app, or "
+        "change modes with --export, --reset and --import",
+        path);
 }
 
 static const ProtobufCMessage *database_next_chunk(void *context)

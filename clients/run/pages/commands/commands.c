@@ -285,8 +285,8 @@ static enum err commands_explain_missing(const struct store *store, const char *
                 store->name, apps.list[0], apps.list[0]);
     else
         why_set(why, ERR_NOT_FOUND,
-                "%s has no application %s; --status without --db and --app lists them",
-                source, store->name);
+                "%s has no application %s; --status without --app lists them", source,
+                store->name);
     free(apps.list);
     return ERR_NOT_FOUND;
 }
