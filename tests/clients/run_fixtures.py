@@ -26,7 +26,8 @@ class Launcher:
         if self.uses_replica:
             flags = ["--replica", self.nodes[-1].in_data("db.sqlite"), "--replica-report", f"reads-{len(self.reports)}", *flags]
             self.reports.append(self.directory / flags[3])
-        return [Path(BIN, "rqlite-run"), "--nodes", nodes, "--db", "app.db", *flags, "--", *words]
+        database = [] if "--db" in flags else ["--db", "app.db"]
+        return [Path(BIN, "rqlite-run"), "--nodes", nodes, *database, *flags, "--", *words]
 
     def reads(self):
         """The sum of the reports, without zeros. That of a running command lags."""

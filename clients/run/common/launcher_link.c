@@ -14,6 +14,7 @@
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/known_cluster.h"
+#include "clients/run/common/outside_databases.h"
 #include "core/base/clock.h"
 #include "core/base/fnv.h"
 #include "core/base/rand.h"
@@ -25,6 +26,11 @@ struct link_request {
     uint64_t first_user; /* a hash; the process may have been given other credentials */
     uint64_t was_refused;
     struct lineage newest;
+};
+
+struct link_message {
+    struct link_request request;
+    char database[PATH_MAX]; /* optional: a local one that the process is about to open */
 };
 
 struct link_response {
@@ -73,18 +79,21 @@ static void link_respond(const struct link_request *in, struct link_response *ou
 static void *link_run(void *unused)
 {
     for (;;) {
-        struct link_request in;
+        struct link_message message = {0};
+        const struct link_request *in = &message.request;
         struct link_response out;
         struct sockaddr_un from;
         socklen_t from_len = sizeof from;
-        ssize_t n = recvfrom(served.fd, &in, sizeof in, 0, (void *)&from, &from_len);
+        ssize_t n = recvfrom(served.fd, &message, sizeof *in + PATH_MAX - 1, 0,
+                             (void *)&from, &from_len);
 
         if (n < 0 && errno != EINTR) return unused;
-        if (n != sizeof in || in.version != LINK_VERSION ||
-            ((in.secret[0] ^ served.secret[0]) | (in.secret[1] ^ served.secret[1])))
+        if (n < (ssize_t)sizeof *in || in->version != LINK_VERSION ||
+            ((in->secret[0] ^ served.secret[0]) | (in->secret[1] ^ served.secret[1])))
             continue;
+        if (*message.database) outside_databases_note(message.database, true);
         memset(&out, 0, sizeof out);
-        link_respond(&in, &out);
+        link_respond(in, &out);
         sendto(served.fd, &out, sizeof out, MSG_DONTWAIT, (void *)&from, from_len);
     }
 }
@@ -124,7 +133,8 @@ static bool link_await(int fd)
     return false;
 }
 
-static bool link_exchange(bool was_refused, struct link_response *out)
+static bool link_exchange(bool was_refused, const char *database,
+                          struct link_response *out)
 {
     const struct link_request request = {LINK_VERSION,
                                          {parent.secret[0], parent.secret[1]},
@@ -132,6 +142,9 @@ static bool link_exchange(bool was_refused, struct link_response *out)
                                          was_refused,
                                          known_cluster_get()};
     const struct timeval wait = {.tv_sec = WAIT_MS / 1000}; /* for a place in its queue */
+    struct iovec parts[] = {{(void *)&request, sizeof request},
+                            {(void *)database, strlen(database)}};
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
     const sa_family_t any_name = AF_UNIX;
     struct sockaddr_un address;
     socklen_t len = link_address(&address, parent.name);
@@ -139,13 +152,13 @@ static bool link_exchange(bool was_refused, struct link_response *out)
     bool ok = fd >= 0 && !bind(fd, (const void *)&any_name, sizeof any_name) &&
               !connect(fd, (void *)&address, len) &&
               !setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait) &&
-              send(fd, &request, sizeof request, MSG_NOSIGNAL) == sizeof request &&
-              link_await(fd) &&
+              sendmsg(fd, &message, MSG_NOSIGNAL) > 0 && link_await(fd) &&
               recv(fd, out, sizeof *out, MSG_DONTWAIT) >=
                   (ssize_t)offsetof(struct link_response, rivals);
 
     if (fd >= 0) close(fd);
-    parent.next_refresh_ms = clock_real_ms() + (ok ? REFRESH_MS : SILENT_REFRESH_MS);
+    if (!*database)
+        parent.next_refresh_ms = clock_real_ms() + (ok ? REFRESH_MS : SILENT_REFRESH_MS);
     if (ok) out->user[sizeof out->user - 1] = 0;
     return ok;
 }
@@ -154,7 +167,7 @@ static bool link_fetch_user(char user[CREDENTIALS_BYTES])
 {
     struct link_response response;
 
-    if (!link_exchange(true, &response)) return false;
+    if (!link_exchange(true, "", &response)) return false;
     memcpy(user, response.user, sizeof response.user);
     return true;
 }
@@ -163,7 +176,18 @@ static void link_report_cluster(void)
 {
     struct link_response response;
 
-    (void)link_exchange(false, &response);
+    (void)link_exchange(false, "", &response);
+}
+
+void launcher_link_report_database(const char *path)
+{
+    static _Atomic uint64_t last;
+    static atomic_bool is_silent;
+    const uint64_t hash = fnv_text(FNV_BEGIN, path);
+    struct link_response response;
+
+    if (parent.name && !is_silent && atomic_exchange(&last, hash) != hash)
+        is_silent = !link_exchange(false, path, &response);
 }
 
 void launcher_link_open(const char *value)
@@ -186,7 +210,7 @@ __attribute__((noinline)) static void link_refresh(void)
 {
     struct link_response response = {0};
 
-    if (!link_exchange(false, &response)) return;
+    if (!link_exchange(false, "", &response)) return;
     known_cluster_adopt(response.newest);
     known_cluster_add_rivals(&response.rivals);
     /* The environment's may have been replaced long ago. */

@@ -20,6 +20,8 @@ void launcher_link_serve(credentials_source *user_file);
 
 /* In the application, once: takes the variable's value, which may be NULL. */
 void launcher_link_open(const char *value);
+/* Before it opens a local database, by its absolute path; see outside_databases.h. Any thread. */
+void launcher_link_report_database(const char *path);
 /* Before a request. Contacts the launcher at most once a second. Any thread. Returns true if it
  * has ever confirmed that it started with this process's credentials, which thus have worked. */
 bool launcher_link_refresh(void);

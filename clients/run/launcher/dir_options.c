@@ -7,6 +7,7 @@
 #include <strings.h>
 #include <sys/stat.h>
 
+#include "clients/run/common/outside_databases.h"
 #include "clients/run/launcher/launcher.h"
 
 static bool dir_append(char ***list, size_t *n, char *item)
@@ -29,9 +30,12 @@ enum err dir_options_exclude(struct directory_options *dir, const char *pattern,
     if (!len || strpbrk(pattern, "\r\n") || strstr(pattern, "**"))
         return why_set(
             why, ERR_INVALID,
-            "--exclude \"%s\" must be a name or a path within --dir, with *, ? and [] as "
+            "--exclude \"%s\" must be a name or a path, with *, ? and [] as "
             "its only wildcards; a directory is excluded with all that it contains",
             pattern);
+    /* It may also be a path from the top of the directory. */
+    if (*pattern == '/' && outside_databases_exclude(pattern, why)) return why->code;
+    dir->has_relative_exclude |= *pattern != '/';
     if (asprintf(&stored, "%s%.*s", strchr(pattern, '/') ? "/" : "", len, start) < 0)
         stored = NULL;
     return dir_append(&dir->excludes, &dir->n_excludes, stored)
@@ -58,7 +62,7 @@ static const char *dir_trim(char *pattern)
 static enum err dir_read_excludes(struct directory_options *dir, struct why *why)
 {
     char *rest = dir->n_excludes ? NULL : config.text[CONFIG_EXCLUDE];
-    size_t len = strlen(dir->path);
+    size_t len = dir->path ? strlen(dir->path) : 0;
 
     dir->has_exclude_option = dir->n_excludes > 0;
     for (char *item; (item = strsep(&rest, ":"));) {
@@ -68,7 +72,7 @@ static enum err dir_read_excludes(struct directory_options *dir, struct why *why
         if ((*pattern || is_empty) && dir_options_exclude(dir, pattern, why))
             return why->code;
     }
-    for (size_t i = 0; i < dir->n_excludes; i++) {
+    for (size_t i = 0; dir->path && i < dir->n_excludes; i++) {
         char *pattern = dir->excludes[i];
 
         /* It was given as an absolute path. */
@@ -161,10 +165,12 @@ enum err dir_options_read(struct options *options, struct why *why)
 
     if (!config.text[CONFIG_DIR] && is_exec)
         return state ? dir_resolve("--state", state, &dir->state, why) : ERR_OK;
+    if (!config.text[CONFIG_DIR] && dir_read_excludes(dir, why)) return why->code;
     if (!config.text[CONFIG_DIR])
-        return state || config.text[CONFIG_EXCLUDE] || config.text[CONFIG_MAX_SIZE]
+        return state || dir->has_relative_exclude || config.text[CONFIG_MAX_SIZE]
                    ? why_set(why, ERR_INVALID,
-                             "--exclude, --max-size and --state need --dir")
+                             "--max-size, --state and an --exclude that is not an "
+                             "absolute path need --dir")
                    : ERR_OK;
     if (!config.text[CONFIG_APP] && !is_exec)
         return why_set(why, ERR_INVALID,

@@ -16,7 +16,8 @@ struct directory_options {
     size_t n_excludes;
     size_t n_given_excludes; /* the others are this host's files of --pages */
     bool has_exclude_option; /* so the variable is not used */
-    char **databases;        /* those of --db that are inside it */
+    bool has_relative_exclude;
+    char **databases; /* those of --db that are inside it */
     size_t n_databases;
     uint64_t max_bytes;
     bool trusts_append;

@@ -303,8 +303,8 @@ def test_lock_files_are_replicated_as_a_kill_would_leave_them(wiki, node):
 @pytest.mark.parametrize("script, warning", [
     ("mkfifo pipe", "pipe is not replicated, because it is a FIFO"), ("ln -s ../../x out", "out leads out of the directory"),
     ("python3 -c 'import socket; socket.socket(1).bind(\"sock\")'", "sock is not replicated, because it is a socket"),
-    ("dd if=/dev/zero of=f count=1 oflag=dsync status=none", "O_SYNC or O_DSYNC"),
-    ("sqlite3 ../out.db 'CREATE TABLE t(v)'", "out.db, which is outside"),
+    ("dd if=/dev/zero of=f count=1 oflag=dsync status=none", "through a duplicate of the descriptor"),
+    ("sqlite3 ../out.db 'CREATE TABLE t(v)'", "out.db, which is not replicated"),
     ("python3 -c 'import os; open(\"../f\", \"w\"); os.setxattr(\"../f\", \"user.a\", b\"\"); os.rename(\"../f\", \"f\")'", "such as user.a")])
 def test_what_is_not_replicated_gets_one_warning(wiki, script, warning):
     done = create(wiki).run("sh", "-c", f"cd data; {script}; sync .", status=None)

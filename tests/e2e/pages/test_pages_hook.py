@@ -256,15 +256,15 @@ def test_a_refused_first_transaction_leaves_the_cluster_empty(site, script, mess
 
 
 @pytest.mark.parametrize("setup", ["", "PRAGMA journal_mode=WAL;"])
-def test_a_program_that_uses_another_database_gets_two_warnings(site, setup):
+def test_a_program_that_writes_another_database_is_reported(site, setup):
     host = site.create()
-    warnings = host.run(SQLITE3, "App.db", setup + "CREATE TABLE t(v)").stderr.splitlines()
-    assert len(warnings) == 2 and all(str(host / "App.db") in line and str(host / "app.db") in line for line in warnings)
+    line, = host.run(SQLITE3, "App.db", setup + "CREATE TABLE t(v)").stderr.splitlines()
+    assert str(host / "App.db") in line and str(host / "app.db") in line
     assert "App.db" in host.run(SQLITE3, "App.db", "PRAGMA journal_mode=MEMORY; INSERT INTO t VALUES(1)").stderr
-    assert "check --db" not in host.run(SQLITE3, "app.db", "ATTACH 'App.db' AS a; INSERT INTO a.t VALUES(1)").stderr
+    assert "unreplicated" not in host.run(SQLITE3, "app.db", "ATTACH 'App.db' AS a; INSERT INTO a.t VALUES(1)").stderr
 
 
-def test_one_mistyped_database_among_several_gets_a_warning(site):
+def test_one_mistyped_database_among_several_is_reported(site):
     host = site.create()
     done = host.run(SQLITE3, "app.db", "ATTACH 'jobs.db' AS a; CREATE TABLE a.t(v)", flags=["--db", "job.db"])
-    assert f"never opened {host / 'job.db'} for writing; it used {host / 'jobs.db'}" in done.stderr
+    assert f"{host / 'jobs.db'}, which is not replicated, and has not opened {host / 'job.db'} for writing" in done.stderr

@@ -204,12 +204,13 @@ def test_a_command_on_a_standby_is_a_warning_that_dies_with_its_launcher(site, h
 
 
 @pytest.mark.exhaustive
-def test_another_database_is_a_warning_until_the_program_uses_its_own(site):
+def test_another_database_is_a_failure_until_the_program_uses_its_own(site):
     host = start(site.create())
     worker = wait_until(host.try_worker, "the program")
     worker.evaluate("connect('other.db')")
     worker("CREATE TABLE t(v)")
-    assert "other.db" in wait_start(host, "unreplicated_database")["detail"]
+    problem = wait_start(host, "unreplicated_database")
+    assert "other.db" in problem["detail"] and problem["level"] == "failure"
     host.connect("INSERT INTO t VALUES(1)")
     wait_end(host, "unreplicated_database")
 

@@ -17,6 +17,7 @@
 
 static struct why config_error;
 static char witness[PATH_MAX];
+static _Atomic bool has_opened; /* the replicated database */
 
 __attribute__((constructor)) static void open_init(void)
 {
@@ -108,8 +109,12 @@ static bool open_is_replicated(const char *name, int *flags)
             return false;
         name = decoded;
     }
-    return strcmp(name, ":memory:") != 0 && placeholder_resolve(name, path) &&
-           (!strcmp(path, config.text[CONFIG_DB]) || open_is_hard_link(path));
+    if (!*name || !strcmp(name, ":memory:") || !placeholder_resolve(name, path))
+        return false;
+    if (!strcmp(path, config.text[CONFIG_DB]) || open_is_hard_link(path)) return true;
+    if (!has_opened && *flags & SQLITE_OPEN_READWRITE)
+        launcher_link_report_database(path);
+    return false;
 }
 
 static int open_check_file(struct session *s, int flags)
@@ -131,12 +136,13 @@ static int open_check_file(struct session *s, int flags)
 
 static void open_notify_launcher(void)
 {
-    static _Atomic bool done;
     bool has_sniffed = !strcmp(program_invocation_short_name, "sqlite3");
-    int fd = done && !has_sniffed ? -1 : open(witness, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int fd = has_opened && !has_sniffed
+                 ? -1
+                 : open(witness, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     char byte;
 
-    done = true;
+    has_opened = true;
     if (fd < 0) return;
     if (has_sniffed) (void)!read(fd, &byte, 1);
     close(fd);

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Runs the command, forwards signals, and ends the run if a driver bypasses the library. */
+/* Runs the command, forwards signals, and ends the run if its data bypasses the cluster. */
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -9,6 +9,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "clients/run/common/catalog.h"
+#include "clients/run/common/escape.h"
+#include "clients/run/common/outside_databases.h"
 #include "clients/run/forward/launch/copy_watch.h"
 #include "clients/run/forward/launch/launch.h"
 #include "core/base/clock.h"
@@ -23,10 +26,45 @@ struct supervisor {
     struct copy_watch copies;
     sigset_t signals;
     pid_t child;
-    uint64_t bypassed_at_ms; /* 0 if not */
+    uint64_t bypassed_at_ms;          /* 0 if not */
+    bool has_named_other, has_tables; /* once known */
 };
 
-static bool supervisor_detect_bypass(struct supervisor *s)
+/* Without inotify, it is assumed. */
+static bool supervisor_has_opened(struct supervisor *s)
+{
+    return s->witness_opens.fd < 0 || poll(&s->witness_opens, 1, 0) != 0;
+}
+
+/* Does the program write another database, while the cluster has no tables? */
+static bool supervisor_detect_wrong_path(struct supervisor *s, bool has_ended)
+{
+    const struct batch_source source = {.tries_once = !has_ended};
+    struct catalog catalog = {0};
+    struct why why;
+    char written[PATH_MAX], text[4 * sizeof why.text];
+    uint64_t age_ms;
+
+    if (s->has_tables || supervisor_has_opened(s) ||
+        !outside_databases_find_written(written, &age_ms))
+        return false;
+    if ((has_ended || age_ms >= OUTSIDE_DATABASES_GRACE_MS) &&
+        !catalog_read(&source, &catalog, &why) && !(s->has_tables = catalog.has_tables)) {
+        outside_databases_refuse(written, "--db", s->path, &why);
+        fprintf(stderr, "rqlite-run: %s\n", escape_text(text, sizeof text, why.text));
+        return true;
+    }
+    if (!s->has_named_other)
+        fprintf(stderr,
+                "rqlite-run: warning: the program writes the database %s, which is not "
+                "replicated, and has not opened %s; check --db, or name a cache in "
+                "--exclude\n",
+                escape_text(text, sizeof text, written), s->path);
+    s->has_named_other = true;
+    return false;
+}
+
+static bool supervisor_detect_bypass(struct supervisor *s, bool has_ended)
 {
     if (s->bypassed_at_ms) return false;
     if (placeholder_inspect(s->path) == PLACEHOLDER_DATABASE)
@@ -39,7 +77,7 @@ static bool supervisor_detect_bypass(struct supervisor *s)
                 "rqlite-run: ending the run, because %s was opened as a local "
                 "file; " PLACEHOLDER_REMEDY "\n",
                 s->path);
-    else
+    else if (!supervisor_detect_wrong_path(s, has_ended))
         return false;
     s->bypassed_at_ms = clock_real_ms();
     return true;
@@ -59,7 +97,7 @@ static int supervisor_wait(struct supervisor *s)
         /* As process 1 of a container, it also inherits orphans. */
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
             if (ended == s->child) return status;
-        if (supervisor_detect_bypass(s)) kill(s->child, SIGTERM);
+        if (supervisor_detect_bypass(s, false)) kill(s->child, SIGTERM);
         if (s->bypassed_at_ms && clock_real_ms() - s->bypassed_at_ms > GRACE_MS)
             kill(s->child, SIGKILL);
     }
@@ -80,8 +118,7 @@ static void supervisor_create_witness(struct supervisor *s)
 
 static void supervisor_check_witness(struct supervisor *s)
 {
-    if (s->witness_opens.fd >= 0 && !s->bypassed_at_ms &&
-        poll(&s->witness_opens, 1, 0) == 0)
+    if (!s->bypassed_at_ms && !s->has_named_other && !supervisor_has_opened(s))
         fprintf(
             stderr,
             "rqlite-run: warning: the command has not opened %s on the cluster; check "
@@ -116,7 +153,7 @@ int supervisor_run(char **command, const char *path)
 
     copy_watch_check(&s.copies, true);
     read_report_update();
-    supervisor_detect_bypass(&s);
+    supervisor_detect_bypass(&s, true);
     supervisor_check_witness(&s);
     unlink(s.marker);
     if (s.bypassed_at_ms) return EXIT_LAUNCHER;

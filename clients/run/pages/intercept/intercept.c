@@ -130,7 +130,8 @@ static int intercept_check_log(struct intercept *in, const struct trap *trap,
         is_ours && is_link &&
         (is_named || intercept_tree_may_be_database(&database, trap->flags));
 
-    if (!is_ours && database.exists) unused_on_other_database(&in->unused, &database);
+    if (!is_ours && database.exists && (trap->flags & O_ACCMODE) == O_RDWR)
+        unused_on_other_database(&database);
     place_describe(&database, path);
     place_close(&database);
     if (!is_refused) return UNRELATED;

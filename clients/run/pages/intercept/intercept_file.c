@@ -64,7 +64,7 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
         return intercept_refuse(in, target, EPERM,
                                 "it cannot be written through a hard link or another "
                                 "mount; use the path of --db");
-    in->unused.has_used_any = true;
+    if ((flags & O_ACCMODE) == O_RDWR) in->unused.has_used_any = true;
     /* SQLite never opens so. A first copy is safe: after a failover it is made again. */
     if ((flags & (O_ACCMODE | O_TRUNC)) != O_RDWR && target.kind == FILE_DB &&
         intercept_is_empty(in, trap, target.file))

@@ -137,7 +137,9 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
     intercept_check_sync_flag(in, node, flags);
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
     if (role == ROLE_PLAIN) return CONTINUE;
-    in->unused.has_used_any = true;
+    /* A lock file may be opened just like a new database. */
+    if (role == ROLE_LOG || (node->entry && node->entry->data.type == ENTRY_DATABASE))
+        in->unused.has_used_any = true;
     return intercept_give(in, trap, place, NULL, role == ROLE_LOG);
 }
 

@@ -51,9 +51,13 @@ const struct problem_type problem_types[PROBLEMS] = {
     [PROBLEM_FILES_SET_ASIDE] = {"files_set_aside", PROBLEM_WARNING, SCOPE_HOST,
                                  "recover what you need from them, and then delete them",
                                  .is_reminder = true},
-    [PROBLEM_UNREPLICATED_DATABASE] =
-        {"unreplicated_database", PROBLEM_WARNING, SCOPE_OWNER,
-         "replicate that database, unless a takeover may lose it"},
+    [PROBLEM_UNREPLICATED_DATABASE] = {"unreplicated_database", PROBLEM_FAILURE,
+                                       SCOPE_OWNER,
+                                       "correct --dir or --db, or name that file in "
+                                       "--exclude if a takeover may lose it"},
+    [PROBLEM_DATABASE_OUTSIDE_DIRECTORY] =
+        {"database_outside_directory", PROBLEM_WARNING, SCOPE_OWNER,
+         "add it with --db, or name it in --exclude if a takeover may lose it"},
     [PROBLEM_WRITTEN_ON_STANDBY] = {"written_on_standby", PROBLEM_WARNING, SCOPE_STANDBY,
                                     "repeat the command on the owner with --exec, check "
                                     "its result, and then delete the standby's file",

@@ -132,7 +132,7 @@ void program_supervise(struct program *program, const struct pages_options *opti
             program->has_moved = program->must_move;
             program->is_unhealthy =
                 !program->has_moved && health_step(&health, &original_mask);
-            if (program->has_moved || program->is_unhealthy) {
+            if (program->has_moved || program->is_unhealthy || program->must_stop) {
                 kill_at_ms =
                     lease_now_ms() +
                     (program->has_moved ? MOVE_GRACE_MS : (uint64_t)lease->period_ms);

@@ -24,6 +24,7 @@ struct program {
     /* Any thread. */
     _Atomic enum program_phase phase;
     _Atomic bool must_move;
+    _Atomic bool must_stop; /* it gets SIGTERM, and SIGKILL one lease period later */
 };
 
 /* Until a program starts, and after it has ended: signals that end a process end the

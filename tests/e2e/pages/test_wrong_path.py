@@ -1,0 +1,106 @@
+"""A launcher whose --dir or --db misses the program's database does not report success, and stops no replicated application."""
+import subprocess
+import time
+
+import pytest
+from build_parts import forwarder
+from conftest import PATIENCE, SANITIZED, wait_until
+from directory_hosts import create, rows, stored, use_directory, wiki  # noqa: F401 (fixture)
+from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
+
+GRACE_S = 10
+MODES = ["dir", "pages", pytest.param("forwarding", marks=pytest.mark.skipif(SANITIZED, reason="needs the sanitizer's runtime"))]
+WRITE = "CREATE TABLE t(v); INSERT INTO t VALUES(1)"
+
+
+class Application:
+    """Its database belongs at data/app.db."""
+
+    def __init__(self, site, mode):
+        self.site, self.mode = site, mode
+        site.files = ["data/app.db"]
+        if mode == "dir":
+            use_directory(site)
+        self.host = site.host()
+        self.host.outside("sh", "-c", "mkdir data; test $0 != dir || echo key >data/key", mode)
+        self.options = {"user": {}} if mode == "forwarding" else {}
+
+    def command(self, script, flags):
+        if self.mode != "forwarding":
+            return self.host.command(["sh", "-ec", script], ["--lease", "3s", *flags])
+        return [forwarder(), "--nodes", f"127.0.0.1:{self.site.nodes[0].http}", "--db", "data/app.db", *flags, "--", "sh", "-ec", script]
+
+    def run(self, script, *flags, status=0):
+        return self.host.outside(*self.command(script, flags), status=status, **self.options)
+
+
+@pytest.fixture(params=MODES)
+def app(request, site):
+    return Application(site, request.param)
+
+
+@pytest.mark.quick
+def test_a_job_that_writes_only_another_database_fails(app):
+    last = app.run(f"{SQLITE3} app.db '{WRITE}'", status=125).stderr.splitlines()[-1]
+    assert f"writes {app.host / 'app.db'}," in last and str(app.host / "data") in last
+    assert rows(app.host / "app.db") == [1]
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("journal", ["WAL", "OFF"])
+def test_the_journal_mode_does_not_hide_a_wrong_path(app, journal):
+    app.run(f"{SQLITE3} app.db 'PRAGMA journal_mode={journal}; {WRITE}'", status=125)
+
+
+@pytest.mark.exhaustive
+def test_a_service_with_a_wrong_path_is_stopped(app):
+    assert "correct --d" in app.run(f"{SQLITE3} app.db '{WRITE}'; exec sleep {10 * PATIENCE}", status=125).stderr
+    assert rows(app.host / "app.db") == [1]
+
+
+@pytest.mark.exhaustive
+def test_a_database_that_is_only_read_or_is_deleted_or_excluded_is_no_mistake(app):
+    app.host.outside(SQLITE3, "words.db", f"PRAGMA journal_mode=WAL; {WRITE}")
+    script = f"{SQLITE3} words.db 'SELECT v FROM t'; {SQLITE3} cache.db '{WRITE}'; {SQLITE3} scratch.db '{WRITE}'; rm scratch.db"
+    assert "cache.db" not in app.run(script, "--exclude", app.host / "c*.db").stderr
+
+
+@pytest.mark.exhaustive
+def test_a_new_application_may_write_a_cache_first(app):
+    app.run(f"{SQLITE3} cache.db '{WRITE}'; {SQLITE3} data/app.db '{WRITE}'")
+    assert "cache.db" in app.run(f"{SQLITE3} cache.db 'INSERT INTO t VALUES(2)'").stderr
+
+
+@pytest.mark.soak
+def test_a_replicated_application_may_open_its_database_late(app):
+    app.run(f"{SQLITE3} data/app.db '{WRITE}'")
+    script = f"{SQLITE3} cache.db '{WRITE}'; echo started; read line; {SQLITE3} data/app.db 'INSERT INTO t VALUES(2); SELECT sum(v) FROM t'"
+    process = subprocess.Popen(app.command(script, ["--lease", "120s"] * (app.mode != "forwarding")), cwd=app.host.directory, env=app.site.env,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True)
+    app.site.processes.append(process)
+    assert process.stdout.readline() == "started\n"
+    if app.mode != "forwarding":
+        wait_until(lambda: app.site.operator.run(flags=["--status", "--check"], status=None).returncode == 3, "a failing check")
+    time.sleep(6 * GRACE_S)  # nothing may happen
+    assert process.communicate("\n", PATIENCE)[0] == "3\n" and process.returncode == 0
+
+
+@pytest.mark.exhaustive
+def test_a_misplaced_database_is_imported_after_a_reset(site):
+    app = Application(site, "dir")
+    app.run(f"{SQLITE3} app.db '{WRITE}'", status=125)
+    app.host.outside("mv", "app.db", "data")
+    app.host.run(flags=["--reset"])
+    app.host.run(flags=["--import"])
+    assert stored(site) == {"key": b"key\n", "app.db": [1]}
+
+
+@pytest.mark.exhaustive
+def test_a_second_database_outside_the_directory_is_a_warning(wiki):
+    done = create(wiki).run(SQLITE3, "data/app.db", "INSERT INTO t VALUES(1); ATTACH 'more.db' AS m; CREATE TABLE m.t(v)")
+    assert "[database_outside_directory: " in done.stderr
+
+
+def test_statement_forwarding_refuses_a_second_database(empty_site):
+    done = empty_site.operator.outside(empty_site.launcher, "--nodes", "127.0.0.1:0", "--db", "a.db", "--db", "b.db", "true", status=125)
+    assert "takes one --db" in done.stderr
