@@ -114,11 +114,13 @@ class Host:
     def run(self, *words, flags=(), **options):
         return self.outside(*self.command(words, flags), **options)
 
-    def start(self, *words, flags=(), **options):
-        """Starts the launcher, by default with sql_server.py."""
+    def start(self, *words, flags=(), is_service=None, **options):
+        """Starts the launcher, by default with sql_server.py. That is a service, as under systemd, so it restarts after an outage."""
+        is_service = not words if is_service is None else is_service
+        env = ({"NOTIFY_SOCKET": str(self / "no-manager")} if is_service else {}) | self.site.env
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(self.command(words or (PYTHON, "-S", self.site.server), flags), cwd=self.directory, stderr=log,
-                                            env=self.site.env, start_new_session=True, preexec_fn=self.site.before_exec, **{"stdin": subprocess.DEVNULL} | USER | options)
+                                            env=env, start_new_session=True, preexec_fn=self.site.before_exec, **{"stdin": subprocess.DEVNULL} | USER | options)
         self.site.processes.append(self.process)
         return self
 

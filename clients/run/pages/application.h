@@ -18,7 +18,10 @@ struct application {
     uint64_t
         unhealthy_at_ms; /* when its last term ended with a failed health check, or 0 */
     bool has_moved;      /* its last term ended with a move */
-    int64_t last_token;  /* 0 until this launcher has been the owner */
+    bool has_peers;      /* other launchers have stood by for it, or it for them */
+    /* Why its last term ended under a program that may be a job. Otherwise the code is 0. */
+    struct why interruption;
+    int64_t last_token; /* 0 until this launcher has been the owner */
     /* The row at the start, if the command could not run then. Otherwise zero. */
     struct store_app without_command;
 };

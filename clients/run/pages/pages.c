@@ -200,7 +200,7 @@ enum err pages_main(const struct pages_options *options, int *status, struct why
     mallopt(M_ARENA_MAX, 1);
     program_init_signals();
     workdir_record();
-    monitor_init(options->http);
+    monitor_init(options->http || options->health);
     *status = preflight_command(options, why);
     if (*status) report("%s", why->text);
     if (*status && !pages_would_stand_by(&app)) return ERR_OK;

@@ -14,7 +14,7 @@ from pages_hosts import PYTHON, USER, empty_site, site  # noqa: F401 (fixtures)
 
 def start_in(host, place, script):
     """The launcher's working directory is below the host's."""
-    command = host.command(["sh", "-c", script], [])
+    command = host.command(["sh", "-c", script], ["--health", "true"])
     command[command.index("data")] = host / "data"
     with open(host.log_path, "ab") as log:
         host.process = subprocess.Popen(command, cwd=host / place, stderr=log, env=host.site.env, start_new_session=True, **USER)

@@ -177,7 +177,7 @@ def test_a_plain_launcher_publishes_a_reminder_long_before_it_logs_it(site):  # 
     host = site.create()
     host.shows_reminders = True
     (host / "app.db.set-aside-1").write_text("old")
-    host.start()
+    host.start(is_service=False)
     wait_until(lambda: "files_set_aside" in site.operator.run(flags=["--status"]).stdout, "the report")
     assert host.log() == ""
     host.wait_log("[files_set_aside: ")

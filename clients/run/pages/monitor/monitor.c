@@ -23,10 +23,10 @@ struct monitor_state monitor_read(void)
     return copy;
 }
 
-void monitor_init(bool has_http)
+void monitor_init(bool is_monitored)
 {
     pthread_mutex_lock(&mutex);
-    state.is_service = has_http || getenv("NOTIFY_SOCKET");
+    state.is_service = is_monitored || getenv("NOTIFY_SOCKET");
     state.started_ms = lease_now_ms();
     pthread_mutex_unlock(&mutex);
 }
@@ -35,7 +35,8 @@ bool monitor_is_one_shot(void)
 {
     const struct monitor_state now = monitor_read();
 
-    return !now.is_service && lease_now_ms() - now.started_ms < ONE_SHOT_MS;
+    return !now.is_service && !now.has_waited &&
+           lease_now_ms() - now.started_ms < ONE_SHOT_MS;
 }
 
 bool monitor_is_owner(const struct monitor_state *launcher)
@@ -76,7 +77,7 @@ void monitor_standby(const struct store_app *app, bool is_current, bool is_ready
     monitor_end_term();
     pthread_mutex_lock(&mutex);
     snprintf(state.owner, sizeof state.owner, "%s", app->lease_ms ? app->host : "");
-    state.is_service |= is_ready;
+    state.has_waited |= is_ready;
     if (is_current) state.current_at_ms = lease_now_ms();
     pthread_mutex_unlock(&mutex);
     if (is_ready) monitor_notify("READY=1\nSTATUS=standby");

@@ -18,7 +18,8 @@ struct monitor_state {
     char owner[STORE_NAME_MAX]; /* as a standby last saw it; empty if there is none */
     bool is_running;            /* the program, under a lease */
     bool is_healthy;            /* always, without --health */
-    bool is_service;            /* it has --http or NOTIFY_SOCKET, or has stood by */
+    bool is_service;            /* it has --http, --health or NOTIFY_SOCKET */
+    bool has_waited;            /* before it could start the program */
     uint64_t started_ms;
     uint64_t lease_until_ms;
     uint64_t current_at_ms; /* when a standby last had everything; 0 if it never did */
@@ -27,7 +28,7 @@ struct monitor_state {
     uint64_t counters[MONITOR_COUNTERS];
 };
 
-void monitor_init(bool has_http);
+void monitor_init(bool is_monitored); /* by --http or --health */
 /* Could this be a short command? cron mails whatever such a command logs. */
 bool monitor_is_one_shot(void);
 struct monitor_state monitor_read(void);

@@ -7,6 +7,7 @@
 #include "clients/run/pages/cluster/roster.h"
 #include "clients/run/pages/monitor/host_checks.h"
 #include "clients/run/pages/monitor/monitor.h"
+#include "clients/run/pages/roles/job.h"
 
 enum {
     REPORTS_PER_TWO_LEASES = 5,
@@ -222,6 +223,7 @@ enum err candidacy_claim(struct candidacy *c, struct why *why)
         .is_move = candidacy_is_handed_over(c), .priority = app->options->priority};
 
     if (candidacy_find_cause(c, &claim.cause, why)) return why->code;
+    c->follows_job = !strcmp(claim.cause.reason, JOB_FINISHED);
     /* A launcher that starts as the owner does not change its role. */
     if (app->store.app.exists && (c->announced_token || app->last_token))
         snprintf(c->takeover, sizeof c->takeover,

@@ -21,6 +21,7 @@ struct candidacy { /* the first two are set, and the others zero */
     bool has_seen_renewal; /* so another host is the owner, and alive */
     bool
         has_seen_outage; /* since that sign, and long enough to cost the owner its lease */
+    bool follows_job;    /* the program of the term before its claim had finished */
     uint64_t not_before_ms;
     uint64_t turn_at_ms;    /* after higher priorities; 0 until they are counted */
     int64_t accepted_token; /* of the owner whose move it has accepted */

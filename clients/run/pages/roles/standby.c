@@ -12,6 +12,7 @@
 #include "clients/run/pages/monitor/monitor.h"
 #include "clients/run/pages/program/program.h"
 #include "clients/run/pages/roles/candidacy.h"
+#include "clients/run/pages/roles/job.h"
 #include "clients/run/pages/roles/preflight.h"
 #include "clients/run/pages/cluster/space.h"
 
@@ -294,7 +295,8 @@ static enum err standby_step(struct standby *s, bool *is_owner, struct why *why)
     struct application *app = s->app;
 
     if (standby_fetch(app, why) || standby_check_history(s, why) ||
-        standby_check_files(app, why) || standby_check_already_imported(app, why))
+        job_check_interruption(app, why) || standby_check_files(app, why) ||
+        standby_check_already_imported(app, why))
         return why->code;
     for (size_t i = 0; i < app->n_files; i++)
         if (app->store.files[i].version && first_start_check(app, i, why))
@@ -412,6 +414,8 @@ enum err standby_run(struct application *app, struct why *why)
     }
     if (*s.candidacy.takeover) report("%s", s.candidacy.takeover);
     candidacy_report(&s.candidacy, false);
+    /* One that has only waited for a job to finish is probably the next job. */
+    app->has_peers |= s.candidacy.has_seen_renewal && !s.candidacy.follows_job;
     app->last_token = s.candidacy.token;
     return ERR_OK;
 }
