@@ -12,6 +12,7 @@
 
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/commit/rules.h"
+#include "clients/run/pages/hook/proxy_write.h"
 #include "clients/run/pages/intercept/intercept_calls.h"
 #include "clients/run/pages/tree/calls.h"
 #include "clients/run/pages/tree/databases.h"
@@ -106,19 +107,25 @@ static bool intercept_may_be_linked(const struct trap *trap, const struct place 
            S_ISREG(place->info.st_mode) && place->info.st_nlink > !place->is_nameless;
 }
 
-static void intercept_check_sync_flag(struct intercept *in, const struct tree_node *node,
-                                      int flags)
+/* Must each write with these flags be a barrier? A tracker finds a database's commits itself. */
+static bool intercept_syncs_writes(const struct intercept *in,
+                                   const struct tree_node *node, int flags)
+{
+    return flags & O_DSYNC && flags & O_ACCMODE && !node->is_excluded &&
+           !databases_tracked(in->barrier, node);
+}
+
+static int intercept_warn_of_sync_flag(struct intercept *in, const struct tree_node *node,
+                                       const char *cause)
 {
     char path[PATH_MAX];
 
-    if (!(flags & O_DSYNC) || node->is_excluded || in->has_warned_of_sync_flag ||
-        databases_tracked(in->barrier, node))
-        return;
+    if (!in->has_warned_of_sync_flag)
+        report("warning: the program opens %s with O_SYNC or O_DSYNC, but such writes do "
+               "not wait for the cluster %s",
+               tree_absolute(in->barrier->tree, node, path), cause);
     in->has_warned_of_sync_flag = true;
-    report(
-        "warning: the program opens %s with O_SYNC or O_DSYNC; such writes do not wait "
-        "for the cluster, unlike fsync()",
-        tree_absolute(in->barrier->tree, node, path));
+    return CONTINUE;
 }
 
 static int intercept_open(struct intercept *in, const struct trap *trap,
@@ -134,9 +141,10 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
     const enum verdict verdict = calls_open(in->barrier, node, flags, &role, &why);
 
     if (verdict != VERDICT_PASS) return intercept_conclude(in, node, verdict, &why);
-    intercept_check_sync_flag(in, node, flags);
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
-    if (role == ROLE_PLAIN) return CONTINUE;
+    if (role == ROLE_PLAIN && !intercept_syncs_writes(in, node, flags)) return CONTINUE;
+    if (role == ROLE_PLAIN && !filter_holds_calls())
+        return intercept_warn_of_sync_flag(in, node, "before Linux 5.19");
     /* A lock file may be opened just like a new database. */
     if (role == ROLE_LOG || (node->entry && node->entry->data.type == ENTRY_DATABASE))
         in->unused.has_used_any = true;
@@ -273,8 +281,8 @@ static struct tree_node *intercept_node_of_descriptor(struct intercept *in,
     return node;
 }
 
-static int intercept_write(struct intercept *in, const struct trap *trap,
-                           struct tree_node *node)
+static int intercept_observe(struct intercept *in, const struct trap *trap,
+                             struct tree_node *node)
 {
     struct intercept_write write;
     struct why why;
@@ -287,11 +295,74 @@ static int intercept_write(struct intercept *in, const struct trap *trap,
         in, node, connections_observe(in->barrier, node, &write.op, &why), &why);
 }
 
+/* fcntl() can take O_APPEND from a descriptor. */
+static void intercept_check_appending(struct intercept *in, const struct trap *trap,
+                                      struct tree_node *node)
+{
+    int64_t position;
+    int flags;
+
+    if (node->file && file_state_only_appends(node->file->state) &&
+        trap_read_fd_state(trap, &position, &flags) && flags & O_ACCMODE &&
+        file_state_event_of_open(flags, in->barrier->options.trusts_append) !=
+            EVENT_OPEN_APPEND)
+        calls_add_writer(in->barrier, node, flags);
+}
+
+/* As on a disk, a write whose sync fails has still changed the file. */
+static int intercept_write_through(struct intercept *in, const struct trap *trap,
+                                   struct tree_node *node, int flags)
+{
+    struct why why;
+    const int fd = proxy_write_open(trap, flags);
+
+    if (fd < 0)
+        return intercept_warn_of_sync_flag(
+            in, node, "without pidfd_getfd(); give the container CAP_SYS_PTRACE");
+    const ssize_t len = proxy_write(trap, fd);
+
+    if (len < 0) return trap_is_waiting(trap) ? errno : NO_RESPONSE;
+    calls_enter(in->barrier);
+    intercept_check_appending(in, trap, node);
+    const int response = intercept_conclude(
+        in, node, connections_sync(in->barrier, node, false, &why), &why);
+
+    if (response != CONTINUE && response != RETURN_ZERO) return response;
+    trap_return_value(trap, (int)len);
+    return NO_RESPONSE;
+}
+
+static int intercept_write(struct intercept *in, const struct trap *trap,
+                           struct tree_node *node)
+{
+    int64_t position;
+    int flags;
+
+    if (databases_tracked(in->barrier, node) && !(node->file && node->file->syncs_writes))
+        return intercept_observe(in, trap, node);
+    if (!trap_read_fd_state(trap, &position, &flags)) return intercept_unreadable(trap);
+    const int response = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR
+                             ? intercept_observe(in, trap, node)
+                             : CONTINUE;
+
+    return response == CONTINUE && intercept_syncs_writes(in, node, flags) &&
+                   filter_holds_calls()
+               ? intercept_write_through(in, trap, node, flags)
+               : response;
+}
+
 static int intercept_locked_descriptor(struct intercept *in, const struct trap *trap,
                                        struct tree_node *node)
 {
     char path[PATH_MAX];
 
+    /* What is written through the copy is found like an outside write. */
+    if (trap->type == TRAP_DUPLICATE)
+        return node->file && node->file->syncs_writes &&
+                       intercept_syncs_writes(in, node, O_RDWR | O_DSYNC)
+                   ? intercept_warn_of_sync_flag(in, node,
+                                                 "through a duplicate of the descriptor")
+                   : CONTINUE;
     if (trap->type == TRAP_BYPASS) {
         calls_add_writer(in->barrier, node, O_RDWR);
         return CONTINUE;
@@ -323,8 +394,6 @@ int intercept_tree_descriptor(struct intercept *in, const struct trap *trap)
     struct tree_node *node;
     struct stat info;
 
-    /* What is written through the copy is found like an outside write. */
-    if (trap->type == TRAP_DUPLICATE) return CONTINUE;
     int response = intercept_stat(trap, &info);
 
     if (response != UNRELATED || !S_ISREG(info.st_mode)) return response;
@@ -421,20 +490,6 @@ static void intercept_on_mapping(void *context, const struct mapping *mapping)
     if (!node || node->is_excluded) return;
     barrier_include(msync->in->barrier, node);
     msync->concerns_directory = true;
-}
-
-/* fcntl() can take O_APPEND from a descriptor. */
-static void intercept_check_appending(struct intercept *in, const struct trap *trap,
-                                      struct tree_node *node)
-{
-    int64_t position;
-    int flags;
-
-    if (node->file && file_state_only_appends(node->file->state) &&
-        trap_read_fd_state(trap, &position, &flags) && flags & O_ACCMODE &&
-        file_state_event_of_open(flags, in->barrier->options.trusts_append) !=
-            EVENT_OPEN_APPEND)
-        calls_add_writer(in->barrier, node, flags);
 }
 
 static int intercept_locked_sync(struct intercept *in, const struct trap *trap,
