@@ -1,6 +1,6 @@
 """After an outage of the cluster, a service runs again and a job does not."""
 import pytest
-from conftest import PATIENCE, wait_until
+from conftest import PATIENCE, free_ports, wait_until
 from directory_hosts import create, stored, wiki  # noqa: F401 (fixture)
 from pages_hosts import SQLITE3, empty_site, site  # noqa: F401 (fixtures)
 
@@ -48,7 +48,7 @@ def test_a_job_that_has_waited_for_another_is_not_run_again(wiki, node):
 @pytest.mark.exhaustive("standby")
 @pytest.mark.parametrize("sign", ["standby", "http", "health", "systemd"])
 def test_a_service_outlasts_three_outages(wiki, node, sign):
-    flags = {"http": ["--http", "127.0.0.1:0"], "health": ["--health", "true"]}.get(sign, [])
+    flags = {"http": ["--http", f"127.0.0.1:{free_ports(1)[0]}"], "health": ["--health", "true"]}.get(sign, [])
     hosts = [create(wiki).start(*PROGRAM, flags=[*LEASE, *flags], is_service=sign == "systemd")]
     hosts[0].wait_log("committed")
     if sign == "standby":
