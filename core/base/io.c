@@ -427,6 +427,8 @@ struct io *io_real(void)
     return &real;
 }
 
+#define UNREADABLE "a block that cannot be read"
+
 enum err io_read_stored(struct io *io, struct io_file *f, uint64_t off, void *out,
                         size_t len, size_t *got, struct why *why)
 {
@@ -436,7 +438,13 @@ enum err io_read_stored(struct io *io, struct io_file *f, uint64_t off, void *ou
 
     for (int i = 0; i < ATTEMPTS && e == ERR_IO; i++)
         e = io->ops->read(f, off, out, len, got, &cause);
-    return e ? why_set(why, e == ERR_IO ? ERR_CORRUPT : e, "%s", cause.text) : ERR_OK;
+    if (e == ERR_IO) return why_set(why, ERR_CORRUPT, UNREADABLE ": %s", cause.text);
+    return e ? why_set(why, e, "%s", cause.text) : ERR_OK;
+}
+
+bool io_was_unreadable(const struct why *why)
+{
+    return why->code == ERR_CORRUPT && strstr(why->text, UNREADABLE);
 }
 
 enum err io_read_remains(struct io *io, struct io_file *f, uint64_t off, void *out,

@@ -89,6 +89,9 @@ MUST_USE enum err io_sync_parent(struct io *io, const char *path, struct why *wh
 MUST_USE enum err io_read_stored(struct io *io, struct io_file *f, uint64_t off,
                                  void *out, size_t len, size_t *got, struct why *why);
 
+/* Whether the error comes from such a read. Unlike a changed byte, that fault may pass. */
+bool io_was_unreadable(const struct why *why);
+
 /* Reads what a failing disk still gives. ERR_CORRUPT: zeroes stand for the blocks that it does not, and
  * *got counts them. */
 MUST_USE enum err io_read_remains(struct io *io, struct io_file *f, uint64_t off,

@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "core/base/doc.h"
+#include "core/base/io.h"
 #include "core/base/logger.h"
 #include "core/base/mutation.h"
 #include "core/fsm/apply/blame.h"
@@ -143,6 +144,12 @@ static void heal_try_soon(struct heal *h, const struct why *why, uint64_t now_ms
     bool soon = heal_lacks_room(why) || (why->code == ERR_IO && heal_is_alone(h));
 
     if (soon && h->next_ms > now_ms + ROOM_MS) h->next_ms = now_ms + ROOM_MS;
+}
+
+/* An outage of shared storage leaves no voter with a snapshot to send. */
+static void heal_retry_if_unreadable(struct heal *h, const struct why *why)
+{
+    if (io_was_unreadable(why)) h->reread_ms = h->next_ms + REREAD_MS;
 }
 
 /* The newest entry that certainly was applied here. */
@@ -622,6 +629,7 @@ void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
     heal_on(h, REPAIR_ON_NO_SNAPSHOT, raft_snapshot_index(h->o.raft), now_ms);
+    heal_retry_if_unreadable(h, why);
 }
 
 void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms)
@@ -832,6 +840,7 @@ void heal_reread(struct heal *h, const struct why *why, uint64_t now_ms)
             why->text);
     else
         heal_try_soon(h, why, now_ms);
+    heal_retry_if_unreadable(h, why);
 }
 
 void heal_restored(struct heal *h, uint64_t index, uint64_t now_ms)

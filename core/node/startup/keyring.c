@@ -234,6 +234,10 @@ static enum err keyring_load(struct keyring *k, struct why *why)
     if (!e && keyring_get_text(&k->has, text, f.len)) e = ERR_CORRUPT;
     explicit_bzero(text, TEXT_MAX);
     free(text);
+    /* The fault may pass, and a new secret would lock the read replicas out. */
+    if (io_was_unreadable(&trouble))
+        return why_set(why, ERR_IO, "%.300s; if that lasts, remove the file",
+                       trouble.text);
     if (e == ERR_CORRUPT) {
         logger_warn(k->o.logger, "cluster",
                     "%s/" FILE_NAME " is damaged, and kept as " FILE_NAME "-damaged: a "

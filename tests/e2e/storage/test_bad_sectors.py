@@ -28,6 +28,7 @@ TESTS = {
 }
 # The cases that change bytes, where a test also removes or truncates files: a parameter, and the positions of its values.
 CASES = {
+    "test_a_damaged_small_file_is_written_anew": ("name", [0, 2, 3, 4, 5, 6]),  # test_only_copy.py has the secret
     "test_a3_a_node_alone_needs_no_snapshot_while_its_log_has_everything": ("harm", [0]),
     "test_a3_a_start_that_is_refused_leaves_everything_as_it_was": ("damage, snapshot, told, says", [2]),
     "test_a3_a_database_file_that_has_more_than_the_log_is_kept": ("lost", [0]),

@@ -166,3 +166,27 @@ def test_a_load_whose_staged_file_is_corrupt_stays_in_the_database_file(node, di
     node.launch().wait_log("could not apply entry")
     assert total_in(node.in_data("db.sqlite-found")) == [ROWS, ROWS]
     node.kill()
+
+
+@pytest.mark.exhaustive
+def test_a_passing_read_error_does_not_replace_the_secret(node, disk):  # noqa: F811
+    secret = Path(node.start().kill().in_data("cluster-secret"))
+    before = secret.read_bytes()
+    disk.fail("read", "EIO", "cluster-secret")
+    assert node.launch(env=disk.env()).wait_end() == 1 and "remove the file" in node.log()
+    assert node.start().one("SELECT 1") == 1 and secret.read_bytes() == before
+
+
+@pytest.mark.exhaustive
+def test_voters_that_started_in_a_storage_outage_recover_by_themselves(cluster, disk):  # noqa: F811
+    cluster.start(3).leader().execute("CREATE TABLE t(n)", "INSERT INTO t VALUES(7)")
+    cluster.wait_same(TOTAL)
+    for node in cluster.nodes:
+        snapshot(node)
+    cluster.kill()
+    disk.fail("read", "EIO", "/snapshots/base")
+    for node in cluster.nodes:
+        node.launch(env=disk.env()).wait_log("cannot read its newest snapshot")
+    disk.heal()
+    for node in cluster.nodes:
+        node.wait_ready().wait_rows(TOTAL, [[1, 7]])
