@@ -62,6 +62,13 @@ def test_one_node_has_its_hosts_zone(node, zone, local, name):
     assert node.get("/status?key=store.db_conf.time_zone").json == name
 
 
+@pytest.mark.exhaustive
+def test_a_hosts_leap_seconds_count_once(node):
+    if not Path("/usr/share/zoneinfo/right/UTC").exists():
+        pytest.skip("needs the zones with leap seconds")
+    assert on_host(node, "right/UTC").start().one("SELECT datetime(1782907200, 'unixepoch', 'localtime')") == "2026-07-01 11:59:33"
+
+
 def test_the_flag_for_utc_overrides_the_hosts_zone(node):
     on_host(node, BERLIN).start("-time-zone=UTC").execute(TABLE, INSERT)
     assert node.query(f"SELECT local, {LOCAL} FROM t") == [[IN_UTC] * 2]
