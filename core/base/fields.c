@@ -330,6 +330,7 @@ enum err fields_refuse_misspelt(const struct doc *d, const char *known,
                                 const char *elsewhere, struct why *why)
 {
     for (const struct doc *m = NULL; (m = fields_next_unknown(d, m, known));) {
+        if (strspn(m->key, "_#/") > 0) continue; /* JSON's way to comment a key out */
         const char *meant = fields_find_similar(m->key, known);
 
         if (meant)

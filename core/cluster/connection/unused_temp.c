@@ -59,13 +59,32 @@ static bool unused_temp_is_assertion(const struct sql_class *c, const char *end)
     return has_check;
 }
 
-/* Creating or filling a table is no use of it, and main.t is another table. */
+/* Whether the statement only changes the object that it names, and returns none of its rows. */
+static bool unused_temp_only_changes(const struct sql_class *c, const char *sql,
+                                     size_t len)
+{
+    if (c->verb == SQL_INSERT || c->verb == SQL_UPDATE)
+        return !sql_contains(sql, len, "returning");
+    if (c->verb == SQL_ALTER) return !sql_contains(sql, len, "rename");
+    return c->verb == SQL_CREATE;
+}
+
+/* SQLite takes a string for a table's name only in a few places. */
+static bool unused_temp_is_value(const struct db_token *t, const struct db_token *before,
+                                 bool has_pragma)
+{
+    return *t->at == '\'' && !has_pragma && !sql_token_is(before, "from") &&
+           !sql_token_is(before, "join") && !sql_token_is(before, "table") &&
+           !sql_token_is(before, "exists") && !sql_token_is(before, ".");
+}
+
+/* Creating or changing a table is no use of it, and main.t is another table. */
 static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
                                   const char *sql, const char *end)
 {
-    bool fills =
-        c->verb == SQL_INSERT && !sql_contains(sql, (size_t)(end - sql), "returning");
-    const char *target = fills || c->verb == SQL_CREATE ? c->name.at : NULL;
+    const size_t len = (size_t)(end - sql);
+    const char *target = unused_temp_only_changes(c, sql, len) ? c->name.at : NULL;
+    const bool has_pragma = sql_contains(sql, len, "pragma");
     struct db_token t, dot = {0}, schema = {0};
     char key[SQL_KEY_MAX];
 
@@ -74,6 +93,7 @@ static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
         bool in_temp = qualified && sql_token_names(&schema, "temp");
 
         if (t.at == target || (qualified && !in_temp)) continue;
+        if (dot.len > 0 && unused_temp_is_value(&t, &dot, has_pragma)) continue;
         if (sql_token_names(&t, "sqlite_temp_master") ||
             sql_token_names(&t, "sqlite_temp_schema") ||
             (in_temp && (sql_token_names(&t, "sqlite_master") ||
@@ -103,7 +123,9 @@ static void unused_temp_see(struct survey *s, const char *sql, const char *end)
         unused_temp_see_control(s, c.verb);
         return;
     }
-    if (c.verb == SQL_CREATE && sql_token_names(&c.type, "index")) return;
+    if (c.verb == SQL_ANALYZE ||
+        (c.verb == SQL_CREATE && sql_token_names(&c.type, "index")))
+        return;
     if (c.verb == SQL_INSERT || c.verb == SQL_UPDATE || c.verb == SQL_DROP)
         s->trigger.name.len = 0;
     if (s->unused.count > 0 || s->trigger.name.len > 0)

@@ -24,6 +24,7 @@ struct dump {
     bool has_triggers;
     bool child_first;
     struct buf *check;
+    struct buf replaced; /* the dropped tables' names, as rows of VALUES */
 };
 
 /* NULL when out of memory. */
@@ -49,6 +50,21 @@ static bool dump_order_is_internal(const struct db_token *name)
            memcmp(key, prefix, sizeof prefix - 1) == 0;
 }
 
+/* Appends the format, whose only conversion is a %Q for the name. */
+static void dump_order_put_name(struct buf *out, const char *format,
+                                const struct db_token *name)
+{
+    char *text = sql_token_text(name);
+    char *sql = text ? sqlite3_mprintf(format, text) : NULL;
+
+    if (sql)
+        buf_append_str(out, sql);
+    else
+        out->error = ERR_NOMEM;
+    sqlite3_free(sql);
+    free(text);
+}
+
 /* This and the following return false if the script is no dump. */
 static bool dump_order_create(struct dump *d, const struct db_token *name,
                               const char *sql, const char *end)
@@ -70,6 +86,7 @@ static bool dump_order_drop(struct dump *d, const struct db_token *name)
     if (!t || t->definition) return false;
     d->n_missing += !t->dropped;
     t->dropped = true;
+    dump_order_put_name(&d->replaced, ",(%Q)", name);
     return true;
 }
 
@@ -95,26 +112,24 @@ static bool dump_order_only_adds(const struct sql_class *c, const char *sql,
     return true;
 }
 
-/* Only a constraint can raise an error outside a trigger. */
+/* Only a trigger can raise an error of its own. */
 static const char check_start[] =
-    "CREATE TEMP TABLE _rqlite_orphans(n CONSTRAINT \"FOREIGN KEY constraint failed\" "
-    "CHECK(0));";
+    "CREATE TEMP TABLE _rqlite_orphans(name);"
+    "CREATE TEMP TRIGGER _rqlite_orphan BEFORE INSERT ON _rqlite_orphans BEGIN "
+    "SELECT RAISE(ABORT, 'FOREIGN KEY constraint failed: a row of ' || new.name || "
+    "' has no parent; to load it anyway, begin the text with PRAGMA foreign_keys=OFF'); "
+    "END;";
+static const char check_table[] =
+    "INSERT INTO _rqlite_orphans SELECT \"table\" FROM pragma_foreign_key_check(%Q);";
+/* Tables outside the script may refer to one that it has replaced. */
+static const char check_replaced[] =
+    "WITH replaced(name) AS (VALUES (NULL)%.*s), child(name) AS MATERIALIZED ("
+    "SELECT DISTINCT s.name FROM main.sqlite_schema s, pragma_foreign_key_list(s.name) k "
+    "WHERE s.type = 'table' AND k.\"table\" COLLATE NOCASE IN replaced) "
+    "INSERT INTO _rqlite_orphans SELECT child.name "
+    "FROM child, pragma_foreign_key_check(child.name) "
+    "WHERE parent COLLATE NOCASE IN replaced;";
 static const char check_end[] = "DROP TABLE temp._rqlite_orphans";
-
-static void dump_order_add_check(struct dump *d, const struct db_token *name)
-{
-    char *text = sql_token_text(name);
-    char *sql = sqlite3_mprintf("INSERT INTO temp._rqlite_orphans SELECT 1 FROM "
-                                "pragma_foreign_key_check(%Q);",
-                                text);
-
-    if (text && sql)
-        buf_append_str(d->check, sql);
-    else
-        d->check->error = ERR_NOMEM;
-    sqlite3_free(sql);
-    free(text);
-}
 
 static bool dump_order_insert(struct dump *d, const struct db_token *name)
 {
@@ -137,7 +152,7 @@ static bool dump_order_insert(struct dump *d, const struct db_token *name)
         if (!parent) return false;
         has_parents = parent->has_children = true;
     }
-    if (has_parents) dump_order_add_check(d, name);
+    if (has_parents) dump_order_put_name(d->check, check_table, name);
     return true;
 }
 
@@ -178,6 +193,10 @@ bool dump_order_defers_keys(struct buf *check, const char *sql, const char *end)
         is_dump = dump_order_see(&d, sql, sql + len);
     map_fini(&d.tables);
     arena_fini(&d.arena);
+    if (d.replaced.len > 0)
+        buf_printf(check, check_replaced, (int)d.replaced.len, d.replaced.data);
+    is_dump &= !buf_error(&d.replaced);
+    buf_fini(&d.replaced);
     buf_append(check, check_end, sizeof check_end);
     return is_dump && d.child_first && d.n_missing == 0 && !buf_error(check);
 }

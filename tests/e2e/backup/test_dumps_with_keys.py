@@ -61,3 +61,11 @@ def test_a_dump_with_an_orphan_stores_nothing(node):
         assert REFUSED in load(node, text), text
         assert node.query("SELECT name FROM sqlite_schema") == []
     assert "error" not in load(node, "PRAGMA foreign_keys=OFF;" + orphan)
+
+
+def test_a_dump_that_replaces_a_parent_keeps_the_keys_of_other_tables(node):
+    node.start("-fk").execute(PARENT, "CREATE TABLE note(p REFERENCES Person)", "INSERT INTO person VALUES(5)", "INSERT INTO note VALUES(5)")
+    dump = "DROP TABLE IF EXISTS person;" + CHILD + PARENT + ROWS
+    assert f"{REFUSED}: a row of note has no parent" in node.post("/db/load", dump).text
+    assert node.query("SELECT id FROM person") == [[5]]
+    assert "error" not in node.post("/db/load", dump + "INSERT INTO person VALUES(5);").text
