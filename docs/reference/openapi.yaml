@@ -277,7 +277,6 @@ paths:
     - {$ref: '#/components/parameters/tables'}
     - {$ref: '#/components/parameters/snapshot'}
     - {$ref: '#/components/parameters/ddl'}
-    - {$ref: '#/components/parameters/full_id'}
     - {$ref: '#/components/parameters/exact'}
     - {$ref: '#/components/parameters/blob_array'}
     get:
@@ -789,11 +788,6 @@ components:
       in: query
       description: Also bound the age of unapplied writes.
       schema: {$ref: '#/components/schemas/Flag'}
-    full_id:
-      name: full_id
-      in: query
-      description: Add the cluster's identity to each event's id.
-      schema: {type: boolean}
     key:
       name: key
       in: query

@@ -157,7 +157,7 @@ def next_event(stream):
         assert lines[-1], "the stream has ended"
         if lines[-1] == b"\n":
             lines.clear()
-    return re.sub(r"(?m)^id: \d+", "id: #", masked(b"".join(lines)))
+    return re.sub(r"(?m)^id: .*", "id: #", masked(b"".join(lines)))
 
 
 def streams(node):

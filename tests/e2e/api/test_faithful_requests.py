@@ -96,3 +96,15 @@ def test_text_strings_binds_a_hex_string_as_text(table):
         assert table.query("SELECT email, typeof(email) FROM k WHERE email = ?", name, params="?text_strings") == [[name, "text"]]
     assert table.query("SELECT typeof(?), typeof(?)", "x'61'", [97], params="?text_strings") == [["text", "blob"]]
     assert table.one("SELECT typeof(?)", "x'61'") == "blob"
+
+
+def test_a_nul_does_not_cut_a_statement(table):
+    for path in "execute", "request", "execute?queue&wait":
+        response = table.post("/db/" + path, ["DELETE FROM k\0 WHERE id = 99"])
+        assert response.status == 400 and "NUL" in response.text
+    assert table.query("SELECT id FROM k\0") == [[1]]
+
+
+def test_a_language_s_word_for_no_value_does_not_queue(table):
+    for word in "null", "None", "undefined":
+        assert "UNIQUE" in result(table, "execute?queue=" + word, "INSERT INTO k VALUES(2, 'admin')")["error"]
