@@ -435,7 +435,7 @@ def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_lis
     s3.put(database(directory))
     assert make_node().start("-auto-restore", config(s3)).one("SELECT v FROM t") == "old"
     s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if "list-type" in q.query else pass_on()
-    node = make_node().start("-auto-restore", config(s3, {"path": buckets.S3.name}, comment="x"))
+    node = make_node().start("-auto-restore", config(s3, {"path": buckets.S3.name}, comment="x", _timeout="1s"))
     assert node.one("SELECT v FROM t") == "old"
     node.wait_log("cannot tell whether there is a newer backup")
     node.wait_log('unknown keys, which are ignored: "comment"')
