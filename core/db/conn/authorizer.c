@@ -173,6 +173,12 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
                         "table is in use: say it before the transaction";
         return SQLITE_DENY;
     }
+    if (!c->writer && strcmp(p->name, "secure_delete") == 0 && !c->secure_delete &&
+        !sql_is_off(value, value + strlen(value))) {
+        seen->refused = "PRAGMA secure_delete was not set, because this request can only "
+                        "read; send it to /db/execute";
+        return SQLITE_DENY;
+    }
     seen->pragma_setting = true;
     if (p->rule == PRAGMA_PER_REQUEST) seen->defer_fk = true;
     if (p->rule == PRAGMA_REPLICATED || p->rule == PRAGMA_REPLICATED_AS_IS) {
@@ -305,6 +311,7 @@ static bool authorizer_lets_drop_cascade(const struct db_conn *c)
 {
     if (!c->writer) return false;
     if (c->ctx->rules < DB_RULES_DROP_KEEPS_CHILDREN) return true;
+    if (c->declined_keys) return false;
     if (!c->overlay) return c->chose_keys;
     return conn_settings_get(c->overlay, CONN_FOREIGN_KEYS) == 1 &&
            !(c->overlay & CONN_DEFAULT_KEYS);
@@ -409,6 +416,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_DROP_VIEW:
     case SQLITE_DROP_VTABLE: seen->schema = seen->alter = true; return SQLITE_OK;
     case SQLITE_ALTER_TABLE:
+        drop_keep_children(c->sqlite, !authorizer_lets_drop_cascade(c));
         seen->schema = seen->alter = seen->alter_table = true;
         return SQLITE_OK;
     case SQLITE_CREATE_VTABLE:

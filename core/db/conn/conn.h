@@ -42,6 +42,7 @@ struct db_conn {
     bool interactive;   /* what it runs is part of a transaction of several requests */
     bool secure_delete; /* the cluster has that PRAGMA on */
     bool chose_keys;    /* a PRAGMA of the running request has turned foreign keys on */
+    bool declined_keys; /* its last one said OFF, perhaps in vain inside a transaction */
     bool allows_local;  /* the request may contain node-local reads (local.h) */
     bool prepares_local, runs_local; /* the current statement may be one; is one */
     uint64_t overlay;        /* the client's connection settings (engine/overlay.h) */

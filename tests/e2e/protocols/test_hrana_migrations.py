@@ -13,16 +13,13 @@ def s(node):
     return stream
 
 
-def test_a_drop_that_would_cascade_after_an_ignored_pragma_is_refused(cluster):
+def test_a_drop_after_an_ignored_pragma_keeps_child_rows(cluster):
     s = Stream(cluster.start(2).follower())
-    s(FAMILY, "PRAGMA foreign_keys=ON")
-    for begin, drop in ("BEGIN IMMEDIATE", "DROP TABLE t"), ("SAVEPOINT a", "drop table if exists main.`T`; -- c"):
-        assert [s(sql)[0] for sql in (begin, OFF, drop, "COMMIT")] == ["ok", "ok", MISUSE, "ok"]
-    assert cluster.wait_same("SELECT * FROM c") == [[1]]
-    assert s("BEGIN", OFF, "PRAGMA foreign_keys=ON", "DROP TABLE t", "ROLLBACK") == ["ok"] * 5
-    assert s("BEGIN", OFF, "CREATE TABLE tree(a PRIMARY KEY, b REFERENCES tree ON DELETE CASCADE)", "INSERT INTO tree VALUES(1, 1)",
-             "DROP TABLE tree", "DROP TABLE IF EXISTS missing", "UPDATE c SET a = NULL", "DROP TABLE t", "COMMIT") == ["ok"] * 9
-    assert cluster.wait_same("SELECT name FROM sqlite_schema") == [["c"]]
+    s(FAMILY)
+    for begin in ["BEGIN"], ["BEGIN IMMEDIATE"], ["SAVEPOINT a"], ["BEGIN", "UPDATE c SET a = a"]:
+        for sql in "PRAGMA foreign_keys=ON", *begin, OFF, "DROP TABLE t", TABLE, INSERT, "COMMIT":
+            assert s(sql) == ["ok"], (begin, sql)
+        assert cluster.wait_same("SELECT * FROM c") == [[1]]
 
 
 def test_a_drop_after_the_transaction_keeps_child_rows(s):
@@ -34,7 +31,7 @@ def test_other_spellings_of_the_pragma(s):
     for pragma in "foreign_keys(0)", "foreign_keys = 'OFF'", "main.foreign_keys=no", '"foreign_keys"=false':
         assert s(transaction("PRAGMA " + pragma, "DROP TABLE t", TABLE, INSERT)) == [["ok"] * 6 + [None]]
         assert s.values("SELECT * FROM c") == ["1"]
-        assert s("PRAGMA " + pragma, CLOSE) == [MISUSE, "ok"]
+        assert s("PRAGMA " + pragma, CLOSE) == ["ok", "ok"]
 
 
 def test_other_drops_leave_foreign_keys_on(s):

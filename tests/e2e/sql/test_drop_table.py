@@ -1,4 +1,5 @@
 """DROP TABLE changes other tables only if its own client has turned foreign keys on."""
+import itertools
 import subprocess
 
 import pytest
@@ -54,6 +55,7 @@ SENDERS = {
     "tx": lambda node, sql: in_transaction(node, ["BEGIN", OFF, *sql, "COMMIT"]),
     "connection": lambda node, sql: on_connection(node, ["BEGIN", OFF, *sql, "COMMIT"]),
     "deferred": lambda node, sql: on_connection(node, ["BEGIN", "PRAGMA defer_foreign_keys=ON", *sql, "COMMIT"]),
+    "ignored OFF": lambda node, sql: on_connection(node, [ON, "BEGIN", OFF, *sql, "COMMIT"]),
     "ignored ON": lambda node, sql: node.execute("BEGIN", ON, *sql, "COMMIT"),
     "shell": lambda node, sql: in_shell(node, ["BEGIN", OFF, *sql, "COMMIT"]),
     "libsql streams": lambda node, sql: [on_stream(node, s) for s in sql],
@@ -108,6 +110,44 @@ def test_other_keys_and_other_statements_are_still_enforced(node):
     node.execute(*REBUILD, "DELETE FROM d", "DELETE FROM p")
     assert node.query("SELECT * FROM c") == []
     assert node.execute("INSERT INTO c VALUES(1, 1)", errors=True) == [{"error": REFUSED}]
+
+
+NEW = "CREATE TABLE p(id INTEGER PRIMARY KEY, up REFERENCES p)"
+WAYS = {
+    "copy": ["CREATE TABLE bak AS SELECT * FROM p", DROP, NEW, "INSERT INTO p SELECT * FROM bak WHERE {}", "DROP TABLE bak"],
+    "rename last": [NEW.replace("p(", "n(", 1), "INSERT INTO n SELECT * FROM p WHERE {}", DROP, "ALTER TABLE n RENAME TO p"],
+    "rename first": ["PRAGMA legacy_alter_table=ON", "ALTER TABLE p RENAME TO old", "PRAGMA legacy_alter_table=OFF", NEW,
+                     "INSERT INTO p SELECT * FROM old WHERE {}", "DROP TABLE old"],
+}
+
+
+@pytest.mark.parametrize("deferral", ["pragma", "schema"])
+def test_a_rebuild_commits_with_deferred_keys_exactly_if_it_adds_no_orphan(node, deferral):
+    node.start("-fk")
+    first, key = (["PRAGMA defer_foreign_keys=ON"], "") if deferral == "pragma" else ([], "DEFERRABLE INITIALLY DEFERRED")
+    children = [f"CREATE TABLE c(a REFERENCES p ON DELETE CASCADE {key})", f"CREATE TABLE d(a REFERENCES p {key})"]
+    cases = [("1", [], True), ("id = 1", [], False), ("1", ["INSERT INTO d VALUES(7)"], False), ("1", ["INSERT INTO c VALUES(7)"], False),
+             ("1", ["INSERT INTO c VALUES(7)", "INSERT INTO p(id) VALUES(7)", "DELETE FROM p WHERE id = 1"], True)]
+    for order, (name, way), (rows, more, commits) in itertools.product((1, -1), WAYS.items(), cases):
+        node.execute(*(f"DROP TABLE IF EXISTS {t}" for t in "cdp"), NEW, "INSERT INTO p(id) VALUES(1), (2)", *children[::order],
+                     "INSERT INTO c VALUES(1), (1), (1), (99)", "INSERT INTO d VALUES(2)", params="?nofk")
+        statements = [*first, *more[:1], *(sql.format(rows) for sql in way), *more[1:]]
+        if order == 1:
+            response = node.post("/db/execute?transaction", statements).text
+        else:
+            response = str(Stream(node)("BEGIN", *statements, "COMMIT", CLOSE))
+        assert ("error" not in response and "SQLITE" not in response) == commits, (order, name, rows, more, response)
+        assert commits or REFUSED in response or "SQLITE_CONSTRAINT" in response
+        assert node.query('SELECT "table" FROM pragma_foreign_key_check') == [["c"]]
+
+
+def test_a_rebuild_keeps_the_references_of_children(node):
+    node.start("-fk").execute(NEW, "INSERT INTO p VALUES(1, 2), (2, NULL)", FAMILY[2], "INSERT INTO c(a) VALUES(1), (1), (2)")
+    for name in "copy", "rename first":
+        node.execute(*(sql.format(1) for sql in WAYS[name]), params="?transaction")
+        assert node.query("SELECT \"table\", (SELECT count(*) FROM c) FROM pragma_foreign_key_list('c')") == [["p", 3]]
+    node.execute(ON, *WAYS["rename first"][:3])
+    assert node.query("SELECT \"table\" FROM pragma_foreign_key_list('c')") == [["old"]]
 
 
 @pytest.mark.exhaustive

@@ -70,6 +70,15 @@ def test_secure_delete_keeps_deleted_rows_out_of_backups(node):
     assert backup_keeps_deleted_rows(node)
 
 
+def test_a_read_request_cannot_pretend_to_set_secure_delete(node):
+    node.start()
+    for value in "ON", "FAST":
+        assert "send it to /db/execute" in node.post("/db/query", [f"{SECURE}={value}"]).json["results"][0]["error"]
+    assert node.one(SECURE + "=OFF") == 0
+    assert "error" not in node.post("/db/request", [SECURE + "=ON"]).text
+    assert node.one(SECURE) == node.one(SECURE + "=ON") == 1
+
+
 def test_a_connection_can_only_make_secure_delete_stricter(node):
     db = Connection(node.start())
     for value, expected in ("fast", 2), ("0", 2), ("1", 1), ("FAST", 1), ("OFF", 1):

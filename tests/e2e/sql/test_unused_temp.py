@@ -77,6 +77,19 @@ def test_a_plain_request_reports_a_temp_table_that_hides_a_real_one(table):
         assert table.query("SELECT * FROM p") == rows
 
 
+def test_a_queued_request_reports_a_temp_table_that_hides_a_real_one(table):
+    shadow = ["CREATE TEMP TABLE p AS SELECT * FROM p", "SELECT * FROM p"]
+    for params in "", "&transaction":
+        assert "TEMP table p shadows" in table.post("/db/execute?queue&wait" + params, shadow).text
+    assert "error" not in table.post("/db/execute?queue&wait", [*shadow, "DROP TABLE p"]).text
+    assert table.query("SELECT * FROM p") == [[1]]
+
+
+def test_the_refusal_spares_the_steps_that_migrate_never_awaits(table):
+    assert Stream(table)("PRAGMA foreign_keys=off", "PRAGMA user_version=1", COPY, "PRAGMA foreign_keys=on", CLOSE) == [
+        "ok", "SQLITE_MISUSE", "SQLITE_MISUSE", "ok", "ok"]
+
+
 @pytest.mark.exhaustive
 def test_the_log_of_the_previous_release_replays_such_a_request(node, previous_release):
     current, node.program = node.program, previous_release
