@@ -31,7 +31,7 @@ def test_other_spellings_of_the_pragma(s):
     for pragma in "foreign_keys(0)", "foreign_keys = 'OFF'", "main.foreign_keys=no", '"foreign_keys"=false':
         assert s(transaction("PRAGMA " + pragma, "DROP TABLE t", TABLE, INSERT)) == [["ok"] * 6 + [None]]
         assert s.values("SELECT * FROM c") == ["1"]
-        assert s("PRAGMA " + pragma, CLOSE) == ["ok", "ok"]
+        assert s("PRAGMA " + pragma, CLOSE) == [MISUSE, "ok"]
 
 
 def test_other_drops_leave_foreign_keys_on(s):

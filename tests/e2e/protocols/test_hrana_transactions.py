@@ -58,11 +58,11 @@ def test_a_migration_keeps_child_rows(s, node, migration):
     assert node.query("SELECT * FROM c") == []
 
 
-def test_a_rebuild_may_send_its_pragma_on_another_stream(s):
-    s(INSERT, "CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)", "INSERT INTO c VALUES(1)")
-    for sql in REBUILD:
-        assert s(sql, CLOSE) == ["ok", "ok"]
-    assert s.values("SELECT * FROM c") == ["1"]
+def test_turning_keys_off_in_vain_fails_if_child_rows_are_at_risk(s):
+    s("CREATE TABLE safe(a REFERENCES t)")
+    assert s(REBUILD[0], CLOSE) == ["ok", "ok"]
+    s("CREATE TABLE c(a REFERENCES t ON DELETE CASCADE)")
+    assert s(REBUILD[0], CLOSE) == ["SQLITE_MISUSE", "ok"]
 
 
 def test_alter_column_keeps_everything_else(cluster):
