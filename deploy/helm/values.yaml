@@ -143,7 +143,7 @@ config:
 
   tls:
     node: # switching it on or off needs all pods stopped
-      enabled: false
+      enabled: null # off, but needs a value once a certificate is given
       secretName: null # of type kubernetes.io/tls; or give cert and key
       cert: ""
       key: ""
@@ -152,7 +152,7 @@ config:
       mutual: false # needs ca
       insecureSkipVerify: false
     client:
-      enabled: false
+      enabled: null
       secretName: null
       cert: ""
       key: ""

@@ -1,12 +1,25 @@
 {{/* "true" if a pool's extraArgs have the flag: (pool, name of the flag). */}}
 {{- define "rqlite.hasFlag" -}}
-{{- $pattern := printf "(?m)^--?%s(=|$)" (index . 1) }}
+{{- $pattern := printf "(?m)^--?%s(=.|$)" (index . 1) }}
 {{- if regexMatch $pattern ((index . 0).v.extraArgs | default list | join "\n") }}true{{ end }}
 {{- end }}
 
 {{/* Refuse values that admit strangers. */}}
 {{- define "rqlite.checkAccess" -}}
 {{- $tls := .Values.config.tls }}
+{{- range $key, $_ := pick .Values "users" "tls" "backup" }}
+  {{- fail (printf "%s belongs under config" $key) }}
+{{- end }}
+{{- range .Values.config.users }}
+  {{- if and (eq (toString .username) "*") .password }}
+    {{- fail "config.users: * stands for everyone, and takes no password" }}
+  {{- end }}
+{{- end }}
+{{- range $side, $own := pick $tls "node" "client" }}
+  {{- if and (not (kindIs "bool" $own.enabled)) (or $own.mutual $own.cert $own.secretName) }}
+    {{- fail (printf "config.tls.%s has settings, so it needs enabled: true or false" $side) }}
+  {{- end }}
+{{- end }}
 {{- range $pool := (include "rqlite.pools" . | fromJson).pools }}
   {{- range $side, $prefix := dict "node" "node" "client" "http" }}
     {{- $own := get $tls $side }}

@@ -16,7 +16,7 @@
 {{- end }}
 
 {{- define "rqlite.scheme" -}}
-{{ .Values.config.tls.client.enabled | ternary "https" "http" }}
+{{ .Values.config.tls.client.enabled | default false | ternary "https" "http" }}
 {{- end }}
 
 {{- define "rqlite.selectorLabels" -}}
