@@ -15,20 +15,23 @@ static bool csvmap_is_one_of(const char *word, size_t len, const char *const *wo
     return false;
 }
 
-/* By the type's first word, without its size. POINT, INTERVAL, DATE and BOOLEAN have a
- * numeric affinity too, but commonly hold text. */
+/* By whole words. POINT, INTERVAL, DATE and BOOLEAN have a numeric affinity too, but commonly
+ * hold text, as do arrays and ranges. */
 static void csvmap_classify(struct csvmap_column *column, const char *type)
 {
-    static const char *const INTEGERS[] = {"INT",      "INTEGER",   "TINYINT",
-                                           "SMALLINT", "MEDIUMINT", "BIGINT",
-                                           "UINT",     "UNSIGNED",  NULL};
-    static const char *const OTHERS[] = {"REAL",   "FLOAT",   "DOUBLE", "NUMERIC",
-                                         "NUMBER", "DECIMAL", "MONEY",  NULL};
-    size_t len = strcspn(type, " \t\r\n(");
+    static const char *const INTEGERS[] = {"INT",      "INTEGER", "TINYINT",   "SMALLINT",
+                                           "BIGINT",   "UINT",    "MEDIUMINT", "LONGINT",
+                                           "UNSIGNED", NULL};
+    static const char *const OTHERS[] = {"REAL",       "FLOAT",   "DOUBLE", "NUMERIC",
+                                         "NUMBER",     "DECIMAL", "DEC",    "MONEY",
+                                         "SMALLMONEY", NULL};
 
-    while (len > 0 && isdigit((unsigned char)type[len - 1])) len--;
-    column->integer = csvmap_is_one_of(type, len, INTEGERS);
-    column->numeric = column->integer || csvmap_is_one_of(type, len, OTHERS);
+    if (strchr(type, '[') || strstr(type, "ARRAY") || strstr(type, "RANGE")) return;
+    for (size_t len; *type; type += len ? len : 1) {
+        len = strspn(type, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+        column->integer |= csvmap_is_one_of(type, len, INTEGERS);
+        column->numeric |= column->integer || csvmap_is_one_of(type, len, OTHERS);
+    }
 }
 
 static const char *csvmap_text_at(const json_t *array, size_t i)
@@ -176,6 +179,21 @@ static bool csvmap_has_decimal_comma(const char *text, size_t len)
     return digits > 0 && digits != 3 && text == end;
 }
 
+/* Is this text a number in another notation, as $4, 1,250 or 3 kg? Dates, times, words and
+ * identifiers such as A-1 are not. */
+static bool csvmap_resembles_number(const char *text, size_t len)
+{
+    static const char DIGITS[] = "0123456789";
+    size_t first = strcspn(text, DIGITS);
+
+    if (first == len) return (unsigned char)*text >= 0x80; /* digits of another script */
+    if (isalpha((unsigned char)*text) && !strpbrk(text, " .,")) return false;
+    const char *rest =
+        text + first + strspn(text + first, "0123456789.,' \xc2\xa0\xe2\x80\xaf");
+
+    return !strpbrk(rest, DIGITS) || strchr("eE", *rest);
+}
+
 void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t len,
                       size_t line)
 {
@@ -184,30 +202,46 @@ void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t
 
     map->has_decimal_commas |= csvmap_has_decimal_comma(text, len);
     if (!column->numeric) return;
-    if (!csvmap_is_number(text, len))
+    if (!csvmap_is_number(text, len)) {
         csvmap_count(&column->text, line);
-    else if (csvmap_may_be_grouped(text, len))
+        column->has_numbers |= csvmap_resembles_number(text, len);
+        return;
+    }
+    column->has_numbers = true;
+    if (csvmap_may_be_grouped(text, len)) {
         csvmap_count(&column->grouped, line);
-    else
-        column->has_decimal_point |= memchr(text, '.', len) != NULL;
+        column->has_padded_fraction |= strchr(text, '.')[3] == '0';
+    } else if (strchr(text, '.')) {
+        column->has_decimal_point = true;
+    } else {
+        column->has_whole_numbers = true;
+    }
 }
 
-enum err csvmap_check_numbers(const struct csvmap *map, struct why *why)
+/* A program that writes 12.000 for twelve also writes 950.000, and not 950. */
+static bool csvmap_has_thousands(const struct csvmap_column *c, bool has_decimal_commas)
+{
+    return c->grouped.count > 0 && !c->has_decimal_point &&
+           (c->integer || has_decimal_commas ||
+            (c->has_padded_fraction && c->has_whole_numbers));
+}
+
+enum err csvmap_check_numbers(const struct csvmap *map, char separator, struct why *why)
 {
     for (size_t i = 0; i < map->n; i++) {
         const struct csvmap_column *c = &map->columns[i];
 
-        if (c->text.count > 0)
+        if (c->text.count > 0 && c->has_numbers)
             return why_set(why, ERR_INVALID,
                            "line %zu has text for the numeric column \"%.40s\"; write "
                            "numbers like 1234.5, name a word for missing ones with "
-                           ".nullvalue, or import into a new table",
+                           ".nullvalue, or store the text with --as-is",
                            c->text.first_line, c->name);
-        if (c->grouped.count > 0 && !c->has_decimal_point &&
-            (c->integer || map->has_decimal_commas))
+        if (csvmap_has_thousands(c, map->has_decimal_commas && separator != ','))
             return why_set(why, ERR_INVALID,
                            "line %zu has a number like 1.500 for the column \"%.40s\", "
-                           "whose point may separate thousands; write 1500 or 1.5",
+                           "whose point may separate thousands; write 1500, or use "
+                           "--as-is if it is a decimal point",
                            c->grouped.first_line, c->name);
     }
     return ERR_OK;
@@ -215,9 +249,14 @@ enum err csvmap_check_numbers(const struct csvmap *map, struct why *why)
 
 bool csvmap_is_total(const char *text, size_t len)
 {
-    return csvmap_is_similar("total", text, len) ||
-           csvmap_is_similar("subtotal", text, len) ||
-           csvmap_is_similar("grand total", text, len);
+    static const char *const LABELS[] = {"total",  "totals", "subtotal", "grand total",
+                                         "sum",    "summe",  "gesamt",   "somme",
+                                         "totale", "totaal"};
+
+    len -= len > 0 && text[len - 1] == ':';
+    for (size_t i = 0; len > 0 && i < sizeof LABELS / sizeof *LABELS; i++)
+        if (csvmap_is_similar(LABELS[i], text, len)) return true;
+    return false;
 }
 
 void csvmap_count(struct csvmap_tally *tally, size_t line)

@@ -18,6 +18,9 @@ struct csvmap_tally {
 struct csvmap_column {
     const char *name; /* borrowed */
     bool numeric, integer;
+    bool has_numbers;            /* in any notation */
+    bool has_whole_numbers;      /* without a point */
+    bool has_padded_fraction;    /* as 1.500 has, unlike 1.125 */
     bool has_decimal_point;      /* in a number where it cannot separate thousands */
     struct csvmap_tally text;    /* values of a numeric column that are not numbers */
     struct csvmap_tally grouped; /* numbers like 1.500 */
@@ -54,12 +57,12 @@ void csvmap_select(struct csvmap *map, const json_t *header);
 /* Would SQLite's numeric affinity convert this text? */
 bool csvmap_is_number(const char *text, size_t len);
 
-/* Record a value other than NULL for csvmap_check_numbers(). */
+/* Record a value other than NULL for csvmap_check_numbers(). text ends with a NUL at len. */
 void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t len,
                       size_t line);
 
-/* Fails if a numeric column would store a value as text, or as another number. */
-enum err csvmap_check_numbers(const struct csvmap *map, struct why *why);
+/* Fails if a numeric column would misread a number, or get text among its numbers. */
+enum err csvmap_check_numbers(const struct csvmap *map, char separator, struct why *why);
 
 /* Is this the label that a spreadsheet gives a row of sums? */
 bool csvmap_is_total(const char *text, size_t len);

@@ -9,6 +9,7 @@
 #include "cli/text/csvmap.h"
 
 struct csvrows_column {
+    double value;        /* in the current row; 0 if it is no number */
     double sum;          /* of the numbers since the last total */
     double sum_of_all;   /* of all numbers outside totals */
     size_t words;        /* values that are neither empty nor numbers */
@@ -21,7 +22,7 @@ struct csvrows_row {
     size_t padded;                       /* unquoted, with a space at either end */
     size_t unspaced;      /* unquoted, after the first, and without a leading space */
     bool has_spaced_text; /* a column of text would keep such a space */
-    bool has_no_key, is_labelled_total, has_sum;
+    bool has_no_key, is_labelled_total;
 };
 
 struct csvrows {
@@ -30,10 +31,12 @@ struct csvrows {
     struct csvrows_row row;   /* in progress */
     struct csvrows_row first; /* the first that is not empty */
     size_t first_line, rows_before_first;
-    struct csvmap_tally headers, empty, totals, spaced, keyless;
+    struct csvmap_tally headers, totals, spaced, keyless;
+    struct csvmap_tally last_empty; /* the empty rows that no other has followed */
+    size_t unlabelled_total_line;   /* 0 unless the latest row may be one */
     bool has_spaced_text;
     /* These may well be data. */
-    struct csvmap_tally padded, labelled_totals;
+    struct csvmap_tally padded, empty, labelled_totals;
 };
 
 /* Returns false if out of memory. */

@@ -490,7 +490,8 @@ static void render_append_csv_field(struct table *t, const char *text, size_t le
 
     quoted = quoted || render_contains(text, len, render_separator(t->style)) ||
              render_contains(text, len, t->style->row_separator);
-    quoted = quoted || (len > 0 && isspace((unsigned char)*text));
+    quoted =
+        quoted || (len > 0 && (isspace((unsigned char)*text) || text[len - 1] == ' '));
     /* A first line "sep=;" would be taken for no row. */
     quoted = quoted || (len >= 4 && memcmp(text, "sep=", 4) == 0);
     /* And U+FEFF at the beginning of a file for no part of a value. */

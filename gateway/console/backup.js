@@ -52,9 +52,9 @@ async function fileKind(file) {
     reader.cancel().catch(() => { /* the node checks the rest */ });
   }
   if (head.startsWith(SQLITE_MAGIC)) return 'sqlite';
-  const [first = '', second] = tokens(head);
+  const [first = '', second] = tokens(head), isCsv = second === ',' || /^\w+(?:\t\w+\t|\t\w+\r?\n|;\w+[;\r\n])/.test(head) && !/;\s*$/m.test(head);
   // A lone word may be cut off. Text with NULs may be UTF-16, which the node reports.
-  if (SQL_VERB.test(first) && second !== ',' || !second && head.length >= HEAD_BYTES || /^\ufffd\ufffd(?:.\0|\0.)/s.test(head)) return 'sql';
+  if (SQL_VERB.test(first) && !isCsv || !second && head.length >= HEAD_BYTES || /^\ufffd\ufffd(?:.\0|\0.)/s.test(head)) return 'sql';
   throw new Error(file.name + ' is neither a SQLite database nor SQL text. For a CSV file, use the shell\'s .import.');
 }
 

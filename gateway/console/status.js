@@ -82,7 +82,7 @@ async function whyNoLeader() {
 
 /* The leader's view of the cluster, and this node's view of its peers, certificates and backups. nodes is null if unknown. */
 function healthCard(status, nodes) {
-  const hasLeader = !!status.store?.leader?.node_id, health = {...status.store?.health}, spare = health.spare_voters;
+  const hasLeader = !!status.store?.leader?.node_id, health = {...status.store?.health}, spare = hasLeader ? health.spare_voters : undefined;
   const silent = (nodes || []).filter(n => !n.reachable);
   health.missing_voters = [...new Set([...health.missing_voters || [], ...silent.filter(n => n.voter).map(n => n.id)])];
   health.missing_replicas = silent.filter(n => !n.voter).map(n => n.id);

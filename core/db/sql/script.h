@@ -13,6 +13,7 @@ struct script_says {
 };
 
 struct script_says script_read_says(const char *sql, const char *end);
+bool script_has_only_pragmas(const char *sql, const char *end);
 
 /* Append the script to out as one transaction, with the same line numbers. Its own
  * transactions become savepoints. Leading settings stay outside, where they take effect.

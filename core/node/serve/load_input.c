@@ -138,14 +138,17 @@ static enum err load_text_apply_options(struct load_text **text,
         wrap = true;
         check = (const char *)scratch->data;
     }
-    if (!wrap && !conn_settings_any(settings)) return ERR_OK;
+    bool is_private = conn_settings_any(settings) ||
+                      (settings && script_has_only_pragmas(from->data, end));
+
+    if (!wrap && !is_private) return ERR_OK;
     for (size_t cap = from->len + strlen(check) + SLACK;; cap *= 2) {
         struct load_text *to = load_text_new(cap, dir, why);
 
         if (!to) return why->code;
         /* A buf that is at its limit never reallocates. */
         struct buf out = {.data = (uint8_t *)to->data, .cap = cap, .limit = cap};
-        if (conn_settings_any(settings)) load_text_put_settings(&out, settings);
+        if (is_private) load_text_put_settings(&out, settings);
         if (!wrap) {
             buf_append(&out, from->data, from->len);
         } else if (!script_make_atomic(&out, from->data, end, keys, check)) {

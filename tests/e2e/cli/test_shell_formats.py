@@ -38,7 +38,7 @@ def test_import_refusal_names_the_cause(server, tmp_path):
         ("name,id,\ntea,1,x\n", "", "header does not name"), ("1,tea,2".encode("utf-16-le"), "", "UTF-16"),
         (b"PK\3\4", "", "spreadsheet"), ("sep=;\na;b;c\n1;tea;2\n", "", "--skip 2"),
         ("2024,,\nid,name,unit_price\n1,tea,2\n", "", "line 2 has the column names"),
-        ("id,name\nx,tea\n", "", 'column "id"'), ("id\tname\tunit_price\tnote\n1\ttea\t2\tx\n", "", 'column "note"'),
+        ("id,name\nx,tea\n2,rye\n", "", 'column "id"'), ("id\tname\tunit_price\tnote\n1\ttea\t2\tx\n", "", 'column "note"'),
     ]:
         out = run_import(server, tmp_path / "f", content, options)
         assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
@@ -48,7 +48,8 @@ def test_import_refuses_numbers_that_a_column_would_misread(server, tmp_path):
     for content, cause in [
         ("name;unit_price\na;-1.5e3\nb;12,50\n", 'line 3 has text for the numeric column "unit_price"'),
         ('name,unit_price\ntea,"1,250.00"\n', "line 2 has text"), ("name,unit_price\ntea,$4.50\n", "line 2 has text"),
-        ("name,unit_price\ntea,n/a\n", ".nullvalue"), ("id;name\n1.000;tea\n", 'like 1.500 for the column "id"'),
+        ("name,unit_price\ntea,n/a\nrye,2\n", ".nullvalue"), ("name;unit_price\na;950\nb;12.000\n", "like 1.500"),
+        ("id;name\n1.000;tea\n", 'like 1.500 for the column "id"'),
         ("name;unit_price\n2,5;1.500\n", 'like 1.500 for the column "unit_price"'),
     ]:
         out = run_import(server, tmp_path / "f", content)
@@ -62,18 +63,30 @@ def test_import_reads_numbers_that_are_not_ambiguous(server, tmp_path):
     assert server.query("SELECT * FROM u") == [[1.125, 12, "1 2", "1 day"], [None, 0, "", ""], [None, None, "", ""]]
 
 
+def test_import_keeps_text_that_is_no_misread_number(server, tmp_path):
+    server.execute("CREATE TABLE u(day NUMERIC, ok INTEGER, code INT, n BIG INT, note TEXT, w REAL)")
+    (tmp_path / "f").write_text('2024-01-02,true,A-1,"NA","1,2",1.250\n')
+    assert shell(*server.address, ".nullvalue NA", f".import --skip 0 {tmp_path}/f u").stderr == ""
+    assert server.query("SELECT * FROM u") == [["2024-01-02", "true", "A-1", None, "1,2", 1.25]]
+    (tmp_path / "f").write_text("n,code\n$4,1\n")
+    assert 'numeric column "n"' in shell(*server.address, f".import {tmp_path}/f u").stderr
+    assert shell(*server.address, f".import --as-is {tmp_path}/f u").stderr == ""
+    assert server.query("SELECT code FROM u WHERE n = '$4'") == [[1]]
+
+
 NOT_DATA = [
     ("Prices,\nname,n\ntea,1\n", "--skip 1"), ("Prices,,\n,,\na,b,c\n1,2,3\n", "--skip 2"),
-    ("a,b\n1,2\na,b\n", "line 3 repeats the header"), ("a,b\n1,2\n,\n", "line 3 has only separators"),
+    ("a,b\n1,2\na,b\n", "line 3 repeats the header"), ("a,b\n1,2\n,\n", "line 3 and all after it have only separators"),
     ("a, b\n1, x\n", "a space after each separator"), ("a,b\nx,1\ny,2.5\nTotal,3.5\n", "line 4 is the total"),
-    ("a,b\n,kg\nx,1\ny,2\n", "line 2 seems to hold units")]
+    ("a,b\nx,1\ny,2\nSumme:,3\n", "line 4 is the total"), ("a,b\nx,1\ny,2\n,3\n", "line 4 is the total"),
+    ("a,b,c\nx,x,1\ny,y,2\n,Total,3\n", "line 4 is the total"), ("a,b\n,kg\nx,1\ny,2\n", "line 2 seems to hold units")]
 
 
 def test_import_refuses_rows_that_are_not_data_unless_told(server, tmp_path):
     for content, cause in NOT_DATA:
         out = run_import(server, tmp_path / "f", content, table="new")
         assert cause in out and server.query("SELECT * FROM pragma_table_info('new')") == [], (content, out)
-        out = run_import(server, tmp_path / "f", content, "--positional", table="new")
+        out = run_import(server, tmp_path / "f", content, "--as-is", table="new")
         assert server.one("SELECT count(*) FROM new") == content.count("\n") - 1, (content, out)
 
 
@@ -81,6 +94,7 @@ def test_import_keeps_rows_that_only_resemble_those(server, tmp_path):
     for content, rows in [
         ("a,b\nShell,1\nTotal,7\n", [["Shell", "1"], ["Total", "7"]]), (",a\n0,x\n", [["0", "x"]]), ('a,b\n"",""\n', [["", ""]]),
         ("a,b\n1, x\n2,y\n", [["1", " x"], ["2", "y"]]), ("a,b,\n1,x,\n", [["1", "x"]]), ("a,b,\n1,x,\n2,y,z\n", [["1", "x", ""], ["2", "y", "z"]]),
+        ("a,,c\nx,y,z\n", [["x", "y", "z"]]), ("a,b\nx,5\nTotal,5\n", [["x", "5"], ["Total", "5"]]), ("a,b\n,\n1,2\n", [["", ""], ["1", "2"]]),
         ("a,b\n,x\n1,y\n2,z\n", [["", "x"], ["1", "y"], ["2", "z"]]),
     ]:
         out = run_import(server, tmp_path / "f", content, table="new")

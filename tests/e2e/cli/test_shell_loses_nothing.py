@@ -1669,7 +1669,7 @@ def test_no_backup_is_put_beside_the_journal_of_another_file(table, tmp_path, en
     assert script(table, f".backup {old}\n")[0] == 0
 
 
-def test_only_a_lone_foreign_keys_on_changes_the_cluster(table):
+def test_only_a_lone_foreign_keys_on_changes_the_cluster(table, tmp_path):
     def settings():
         return table.query("SELECT * FROM pragma_foreign_keys, pragma_recursive_triggers, pragma_ignore_check_constraints")[0]
 
@@ -1677,7 +1677,10 @@ def test_only_a_lone_foreign_keys_on_changes_the_cluster(table):
     assert settings() == [0, 0, 0]
     assert shell(*table.address, "PRAGMA foreign_keys=ON").returncode == 0 and settings() == [1, 0, 0]
     for pragma in "foreign_keys=OFF", "ignore_check_constraints=ON", "recursive_triggers=ON":
-        for done in shell(*table.address, f"PRAGMA {pragma}"), shell(*table.address, stdin=f"PRAGMA {pragma};\n"):
+        (tmp_path / "p.sql").write_text(f"PRAGMA {pragma};\n")
+        shell(*table.address, f".restore {tmp_path}/p.sql")
+        for done in (shell(*table.address, f"PRAGMA {pragma}"), shell(*table.address, stdin=f"PRAGMA {pragma};\n"),
+                     shell(*table.address, f".read {tmp_path}/p.sql")):
             assert done.returncode == 1 and "same run" in done.stderr and settings() == [1, 0, 0], pragma
 
 
