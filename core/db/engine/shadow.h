@@ -10,9 +10,6 @@ struct db_conn;
 
 enum { SHADOW_NAME_MAX = 256 };
 
-/* Part of the error for such an object. */
-#define SHADOW_ERROR "shadows a name in main"
-
 /* SQLITE_ROW and a description such as "table t" if the client must be warned of such an
  * object, SQLITE_DONE if not, or an error code. */
 int shadow_find(struct db_conn *c, char name[SHADOW_NAME_MAX]);

@@ -166,4 +166,7 @@ static inline bool sink_blocks_too_long(const struct row_sink *s)
     return s->blocks_too_long && s->blocks_too_long(s->blocks_arg);
 }
 
+/* Part of the error for a TEMP object that hides a real one (shadow.h). */
+#define SHADOW_ERROR "shadows a name in main"
+
 #endif

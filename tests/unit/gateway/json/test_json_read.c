@@ -102,8 +102,9 @@ static void empty_statements_are_skipped_but_counted(void **state)
     assert_string_equal(reads("[\"\"]"), " of 1");
     assert_string_equal(reads("[\"\",\"a\",[\"\",1]]"), "a() of 3");
     assert_string_equal(reads("[\" \"]"), " ()");
-    assert_string_equal(reads("[\"\\u0000x\"]"), " ()");
-    assert_string_equal(reads("[\"a\\u0000b\"]"), "a()");
+    assert_non_null(strstr(reads("[\"\\u0000x\"]"), "!a statement contains a NUL"));
+    assert_non_null(strstr(reads("[\"a\\u0000b\"]"), "!a statement contains a NUL"));
+    assert_string_equal(reads("[\"a\\u0000\"]"), "a()");
 }
 
 static void what_is_no_json_is_refused(void **state)
