@@ -21,7 +21,8 @@ struct application {
     bool has_peers;      /* other launchers have stood by for it, or it for them */
     /* Why its last term ended under a program that may be a job. Otherwise the code is 0. */
     struct why interruption;
-    int64_t last_token; /* 0 until this launcher has been the owner */
+    bool may_repeat_job; /* it went on after one only because of its peers */
+    int64_t last_token;  /* 0 until this launcher has been the owner */
     /* The row at the start, if the command could not run then. Otherwise zero. */
     struct store_app without_command;
 };

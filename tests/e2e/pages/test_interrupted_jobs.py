@@ -44,6 +44,18 @@ def test_a_job_that_has_waited_for_another_is_not_run_again(wiki, node):
     assert second.process.wait(PATIENCE) == 125 and stored(wiki) == {"app.db": [1]}
 
 
+@pytest.mark.exhaustive
+def test_a_job_that_is_repeated_because_another_was_waiting_fails(wiki, node):
+    first = create(wiki).start("sh", "-c", "echo started >&2; until test -e done; do sleep 0.1; done", flags=LEASE)
+    first.wait_log("started")
+    second = wiki.host().start("true", flags=LEASE)
+    wait_until(lambda: f"process {second.process.pid}" in wiki.operator.run(flags=["--status"]).stdout, "the second launcher's report")
+    interrupt(node, [first])
+    (first / "done").touch()
+    assert first.process.wait(PATIENCE) == 125 and "done twice" in first.log()
+    assert second.process.wait(PATIENCE) == 0
+
+
 @pytest.mark.soak
 @pytest.mark.exhaustive("standby")
 @pytest.mark.parametrize("sign", ["standby", "http", "health", "systemd"])

@@ -58,5 +58,16 @@ enum err job_check_interruption(struct application *app, struct why *why)
                        "--http, --health or a standby; the cause: %s",
                        app->interruption.text);
     app->interruption.code = ERR_OK;
+    app->may_repeat_job = !monitor_read().is_service;
     return ERR_OK;
+}
+
+enum err job_check_finish(const struct application *app, struct why *why)
+{
+    if (!app->may_repeat_job) return ERR_OK;
+    return why_set(
+        why, ERR_IO,
+        "the program has finished, but part of its work may have been done twice: "
+        "it was started again after it lost the lease, because another launcher was "
+        "waiting; check its commits; for a service, add --http or --health");
 }

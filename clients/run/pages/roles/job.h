@@ -18,5 +18,8 @@ bool job_is_likely(struct application *app);
 /* For a standby that has just read the store. Fails with ERR_IO if its last term ended in the
  * middle of a job, and otherwise as batch.h says. */
 MUST_USE enum err job_check_interruption(struct application *app, struct why *why);
+/* For a program that has exited with 0. A launcher that waits to run a job looks like a standby,
+ * so only this shows that a job was repeated. Fails with ERR_IO then. */
+MUST_USE enum err job_check_finish(const struct application *app, struct why *why);
 
 #endif
