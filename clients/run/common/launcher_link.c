@@ -14,24 +14,13 @@
 #include "clients/run/common/child.h"
 #include "clients/run/common/config.h"
 #include "clients/run/common/known_cluster.h"
+#include "clients/run/common/link_message.h"
 #include "clients/run/common/outside_databases.h"
 #include "core/base/clock.h"
 #include "core/base/fnv.h"
 #include "core/base/rand.h"
 
-enum { LINK_VERSION = 1, WAIT_MS = 1000, REFRESH_MS = 1000, SILENT_REFRESH_MS = 60000 };
-
-struct link_request {
-    uint64_t version, secret[2];
-    uint64_t first_user; /* a hash; the process may have been given other credentials */
-    uint64_t was_refused;
-    struct lineage newest;
-};
-
-struct link_message {
-    struct link_request request;
-    char database[PATH_MAX]; /* optional: a local one that the process is about to open */
-};
+enum { REFRESH_MS = 1000, SILENT_REFRESH_MS = 60000 };
 
 struct link_response {
     struct lineage newest;
@@ -48,15 +37,6 @@ static struct {
     _Atomic uint64_t next_refresh_ms; /* in the application, as the next */
     atomic_bool is_same_user;
 } served, parent;
-
-static socklen_t link_address(struct sockaddr_un *out, uint64_t name)
-{
-    *out = (struct sockaddr_un){.sun_family = AF_UNIX};
-    int len = snprintf(out->sun_path + 1, sizeof out->sun_path - 1,
-                       "rqlite-run-link-%016" PRIx64, name);
-
-    return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)len);
-}
 
 static uint64_t link_first_user(void)
 {
@@ -125,7 +105,7 @@ void launcher_link_serve(credentials_source *user_file)
 
 static bool link_await(int fd)
 {
-    const uint64_t until_ms = clock_real_ms() + WAIT_MS;
+    const uint64_t until_ms = clock_real_ms() + LINK_WAIT_MS;
 
     for (uint64_t now_ms; (now_ms = clock_real_ms()) < until_ms;)
         if (poll(&(struct pollfd){fd, POLLIN, 0}, 1, (int)(until_ms - now_ms)) > 0)
@@ -141,7 +121,8 @@ static bool link_exchange(bool was_refused, const char *database,
                                          link_first_user(),
                                          was_refused,
                                          known_cluster_get()};
-    const struct timeval wait = {.tv_sec = WAIT_MS / 1000}; /* for a place in its queue */
+    const struct timeval wait = {.tv_sec =
+                                     LINK_WAIT_MS / 1000}; /* for a place in its queue */
     struct iovec parts[] = {{(void *)&request, sizeof request},
                             {(void *)database, strlen(database)}};
     const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
@@ -192,15 +173,8 @@ void launcher_link_report_database(const char *path)
 
 void launcher_link_open(const char *value)
 {
-    uint64_t *const parts[] = {&parent.name, &parent.secret[0], &parent.secret[1]};
-
     if (!value) return;
-    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        char *end;
-
-        *parts[i] = strtoull(value, &end, 16);
-        value = end + (*end == '-');
-    }
+    link_parse(value, &parent.name, parent.secret);
     credentials_set_source(link_fetch_user);
     known_cluster_observe(link_report_cluster);
 }

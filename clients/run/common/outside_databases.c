@@ -152,7 +152,8 @@ enum err outside_databases_refuse(const char *written, const char *flag,
 {
     return why_set(why, ERR_INVALID,
                    "the program writes %s, which is not replicated, and %s %s has no "
-                   "database; that file is kept; correct %s, or --exclude a cache; see "
+                   "database; that file is kept; correct %s, or --exclude a cache by its "
+                   "absolute path; see "
                    "docs/rqlite-run/troubleshooting.md",
                    written, flag, replicated, flag);
 }

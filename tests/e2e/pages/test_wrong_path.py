@@ -86,10 +86,31 @@ def test_a_replicated_application_may_open_its_database_late(app):
 
 
 @pytest.mark.exhaustive
+def test_a_new_application_has_opened_its_database_even_if_that_is_empty(app):
+    app.run(f"{SQLITE3} data/app.db 'SELECT * FROM sqlite_master'; {SQLITE3} cache.db '{WRITE}'")
+
+
+@pytest.mark.exhaustive
+def test_a_lock_file_does_not_hide_a_wrong_path(site):
+    Application(site, "dir").run(f"exec 3<>data/lock; {SQLITE3} app.db '{WRITE}'", status=125)
+
+
+@pytest.mark.exhaustive
+def test_a_corrected_directory_is_not_given_up_for_a_copy_without_a_database(site):
+    app = Application(site, "dir")
+    app.run(f"mkdir real; {SQLITE3} real/app.db '{WRITE}'", status=125)
+    corrected = site.host()
+    corrected.outside("mv", app.host / "real", "data")
+    refusal = corrected.run("true", status=125).stderr
+    assert "--reset" in refusal and "--import" in refusal and "empty the directory" not in refusal
+
+
 def test_a_misplaced_database_is_imported_after_a_reset(site):
     app = Application(site, "dir")
     app.run(f"{SQLITE3} app.db '{WRITE}'", status=125)
     app.host.outside("mv", "app.db", "data")
+    refusal = app.run("true", status=125).stderr
+    assert "--reset" in refusal and "--import" in refusal and rows(app.host / "data/app.db") == [1]
     app.host.run(flags=["--reset"])
     app.host.run(flags=["--import"])
     assert stored(site) == {"key": b"key\n", "app.db": [1]}
@@ -99,6 +120,18 @@ def test_a_misplaced_database_is_imported_after_a_reset(site):
 def test_a_second_database_outside_the_directory_is_a_warning(wiki):
     done = create(wiki).run(SQLITE3, "data/app.db", "INSERT INTO t VALUES(1); ATTACH 'more.db' AS m; CREATE TABLE m.t(v)")
     assert "[database_outside_directory: " in done.stderr
+
+
+@pytest.mark.exhaustive
+@pytest.mark.skipif(SANITIZED, reason="needs the sanitizer's runtime")
+def test_statement_forwarding_sees_the_wrong_path_of_a_program_with_its_own_sqlite(site):
+    app = Application(site, "forwarding")
+    (app.host / "own.c").write_text("#include <sqlite3.h>\nint main(int n, char **a) { sqlite3 *db; return sqlite3_open(a[1], &db) || sqlite3_exec(db, a[2], 0, 0, 0); }")
+    subprocess.check_call(["cc", app.host / "own.c", "-l:libsqlite3.a", "-lm", "-o", app.host / "own"])
+    assert f"writes {app.host / 'app.db'}," in app.run(f"./own app.db '{WRITE}'", status=125).stderr
+    assert rows(app.host / "app.db") == [1]
+    app.run("./own app.db 'SELECT v FROM t'; ./own :memory: 'SELECT sqlite_version()'")
+    app.run("./own app.db 'INSERT INTO t VALUES(2)'", "--exclude", app.host / "app.db")
 
 
 def test_statement_forwarding_refuses_a_second_database(empty_site):

@@ -249,6 +249,28 @@ static bool directory_holds_more(struct directory *d)
     return has_file ? stray_database_bytes(&d->mirror) > stored : directory_has_data(d);
 }
 
+/* A database that was moved here to correct a path must not give way to an empty one. */
+static enum err directory_check_first_database(struct directory *d,
+                                               const struct store *store, struct why *why)
+{
+    struct tree_node *unknown;
+    char path[PATH_MAX];
+
+    /* After a crash or an outage, it may hold a first commit that never returned. */
+    if (d->has_been_checked || (d->was_replicated && store->app.lease_ms)) return ERR_OK;
+    for (const struct entry *entry = NULL; (entry = entry_next(&d->entries, entry));)
+        if (entry->data.type == ENTRY_DATABASE && entry->data.content.pages)
+            return ERR_OK;
+    if (stray_find_unknown(&d->mirror, true, &unknown, why)) return why->code;
+    if (!unknown) return ERR_OK;
+    return why_set(
+        why, ERR_EXISTS,
+        "the cluster already has %s, but no database, and this host has %s; nothing was "
+        "imported; to keep that file, stop the other hosts, use --reset, and start with "
+        "--import" REPORT_RESET_KEEPS "; to start without it, move it away",
+        store->name, tree_absolute(&d->tree, unknown, path));
+}
+
 static enum err directory_check_first_start(struct directory *d,
                                             const struct store *store, struct why *why)
 {
@@ -257,7 +279,7 @@ static enum err directory_check_first_start(struct directory *d,
     char path[PATH_MAX];
 
     if ((is_import || (!d->was_replicated && directory_holds_more(d))) &&
-        stray_find_unknown(&d->mirror, &unknown, why))
+        stray_find_unknown(&d->mirror, false, &unknown, why))
         return why->code;
     if (!unknown) return ERR_OK;
     return why_set(
@@ -322,9 +344,10 @@ enum err directory_check(struct directory *d, const struct store *store, struct 
     d->is_surveyed = true;
     directory_compare_settings(d);
     if (stray_survey(&d->mirror, file->version, local_recover, why) ||
+        directory_check_first_database(d, store, why) ||
         directory_check_first_start(d, store, why))
         return why->code;
-    d->was_replicated = true;
+    d->was_replicated = d->has_been_checked = true;
     return ERR_OK;
 }
 
@@ -416,7 +439,7 @@ void directory_record_commit(struct directory *d, const struct store *store)
         history_record(&d->history, entry);
     }
     directory_flush_history(d, store, true);
-    d->was_replicated = true;
+    d->was_replicated = d->has_been_checked = true;
 }
 
 void directory_compact_history(struct directory *d, const struct store *store)

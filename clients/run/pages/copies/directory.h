@@ -25,6 +25,7 @@ struct directory {
     enum { DIRECTORY_BEHIND, DIRECTORY_FETCHED, DIRECTORY_DIVERGED } state;
     size_t fetched_rows;
     bool is_surveyed, was_replicated, has_compared_settings;
+    bool has_been_checked; /* this launcher has accepted or published what it found */
 };
 
 /* Waits while another launcher uses its state. Close it even if this fails. Without a

@@ -145,8 +145,9 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
     if (role == ROLE_PLAIN && !intercept_syncs_writes(in, node, flags)) return CONTINUE;
     if (role == ROLE_PLAIN && !filter_holds_calls())
         return intercept_warn_of_sync_flag(in, node, "before Linux 5.19");
-    /* A lock file may be opened just like a new database. */
-    if (role == ROLE_LOG || (node->entry && node->entry->data.type == ENTRY_DATABASE))
+    /* A lock file may be opened like a new database, but SQLite adds O_NOFOLLOW. */
+    if (role == ROLE_LOG || (role != ROLE_PLAIN && flags & O_NOFOLLOW) ||
+        (node->entry && node->entry->data.type == ENTRY_DATABASE))
         in->unused.has_used_any = true;
     return intercept_give(in, trap, place, NULL, role == ROLE_LOG);
 }

@@ -345,13 +345,15 @@ enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
     return ERR_OK;
 }
 
-enum err stray_find_unknown(struct mirror *m, struct tree_node **out, struct why *why)
+enum err stray_find_unknown(struct mirror *m, bool only_databases, struct tree_node **out,
+                            struct why *why)
 {
     struct tree_node *root = m->tree->root;
     bool is_known = true;
 
     for (*out = root; *out; *out = tree_next(root, *out)) {
         if (!stray_is_candidate(*out) || disk_staged_number(m, *out)) continue;
+        if (only_databases && !stray_is_sqlites(m, *out, FILE_DB)) continue;
         if (stray_is_known(m, *out, NULL, &is_known, why)) return why->code;
         if (!is_known) break;
     }

@@ -14,9 +14,9 @@ typedef enum err (*stray_recover)(const char *path, struct why *why);
 /* For a cold mirror with all entries. Scans the directory and recovers its databases. */
 MUST_USE enum err stray_survey(struct mirror *m, int64_t version, stray_recover recover,
                                struct why *why);
-/* After the survey: the first file whose content the cluster never had, or NULL. */
-MUST_USE enum err stray_find_unknown(struct mirror *m, struct tree_node **out,
-                                     struct why *why);
+/* After the survey: the first file, or database, whose content the cluster never had, or NULL. */
+MUST_USE enum err stray_find_unknown(struct mirror *m, bool only_databases,
+                                     struct tree_node **out, struct why *why);
 /* The size of the databases in the directory. */
 uint64_t stray_database_bytes(const struct mirror *m);
 
