@@ -38,6 +38,37 @@ def test_each_write_is_a_barrier(wiki, mode):
     assert (host / "data/log").read_bytes().count(b"y") == 1 and "O_SYNC" not in host.log()
 
 
+def test_a_write_through_a_duplicate_is_a_barrier(wiki):
+    host = create(wiki).start()
+    worker = host.connect()
+    fd = open_log(worker, FLAGS["truncate"])
+    closing, inherited = worker.evaluate(f"os.dup({fd}), __import__('ctypes').CDLL(None).dup({fd})")
+    assert worker.evaluate(f"os.get_inheritable({closing}), os.get_inheritable({inherited})") == (False, True)
+    worker.evaluate(f"os.write({fd}, b'a'), os.close({fd})")
+    assert stored_on_return(host, worker, f"os.write({closing}, b'b')")["log"] == b"ab"
+    assert stored_on_return(host, worker, f"os.write({inherited}, b'c')")["log"] == b"abc" and "O_SYNC" not in host.log()
+
+
+@pytest.mark.exhaustive
+def test_a_duplicate_that_cannot_be_trapped_is_refused(wiki):
+    host = create(wiki, "echo line >in")
+    assert "conv=fsync" in host.run("dd", "if=data/in", "of=data/log", "oflag=dsync", status=1).stderr
+    host.run("dd", "if=data/in", "of=data/log", "conv=fsync")
+    host.run("dd", "if=data/in", "of=outside", "oflag=dsync")
+    host.run(PYTHON, "-c", f"import os; os.dup2(os.open('data/log', {FLAGS['append']}), 2); os.write(2, b'crash')")
+    assert stored(wiki)["log"] == b"line\ncrash"
+
+
+@pytest.mark.exhaustive
+def test_a_write_with_rwf_dsync_is_a_barrier(wiki):
+    host = create(wiki).start()
+    worker = host.connect()
+    fd = open_log(worker, os.O_WRONLY)
+    assert stored_on_return(host, worker, f"[os.pwritev({fd}, [b'x'], i, os.RWF_DSYNC) for i in range(50)]")["log"] == b"x" * 50
+    assert worker.evaluate("os.pwritev(os.open('outside', os.O_WRONLY | os.O_CREAT), [b'x'], 0, os.RWF_SYNC)") == 1
+    assert "warning" not in host.log()
+
+
 @pytest.mark.exhaustive
 def test_a_write_that_cannot_be_replicated_fails(wiki):
     worker = create(wiki).start(flags=["--max-size", "1MB"]).connect()

@@ -13,6 +13,7 @@
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -38,7 +39,7 @@ enum { FILTER_SYNC_WAKE_UP = 1, X32_CALLS = 0x40000000, INSTRUCTIONS_MAX = 1024 
  * trapped only for a directory. */
 static const struct filter_call CALLS[] = {
     {SYS_write, TRAP_WRITE, {ARG_FD, ARG_BUFFER, ARG_COUNT}},
-    {SYS_fcntl, TRAP_DUPLICATE, {ARG_FD, ARG_FCNTL_COMMAND}},
+    {SYS_fcntl, TRAP_DUPLICATE, {ARG_FD, ARG_FCNTL_COMMAND, ARG_LOWEST_FD}},
     {SYS_writev, TRAP_WRITE, {ARG_FD, ARG_VECTOR, ARG_COUNT}},
     {SYS_pwrite64, TRAP_WRITE, {ARG_FD, ARG_BUFFER, ARG_COUNT, ARG_OFFSET}},
     {SYS_mmap, TRAP_BYPASS, {[2] = ARG_MAP_PROTECTION, ARG_MAP_FLAGS, ARG_FD}},
@@ -57,7 +58,7 @@ static const struct filter_call CALLS[] = {
      {ARG_DIRECTORY, ARG_PATH, ARG_DIRECTORY, ARG_PATH, ARG_FLAGS}},
     {SYS_symlinkat, TRAP_SYMLINK, {[1] = ARG_DIRECTORY, ARG_PATH}},
     {SYS_dup, TRAP_DUPLICATE, {ARG_FD}},
-    {SYS_dup3, TRAP_DUPLICATE, {ARG_FD}},
+    {SYS_dup3, TRAP_DUPLICATE, {ARG_FD, ARG_NEW_FD}},
     {SYS_sendfile, TRAP_BYPASS, {ARG_FD}},
     {SYS_splice, TRAP_BYPASS, {[2] = ARG_FD}},
     {SYS_copy_file_range, TRAP_BYPASS, {[2] = ARG_FD}},
@@ -86,7 +87,7 @@ static const struct filter_call CALLS[] = {
     {SYS_rmdir, TRAP_REMOVE_DIRECTORY, {ARG_PATH}},
     {SYS_rename, TRAP_RENAME, {ARG_PATH, ARG_PATH}},
     {SYS_symlink, TRAP_SYMLINK, {[1] = ARG_PATH}},
-    {SYS_dup2, TRAP_DUPLICATE, {ARG_FD}},
+    {SYS_dup2, TRAP_DUPLICATE, {ARG_FD, ARG_NEW_FD}},
 #endif
 };
 enum { N_CALLS = sizeof CALLS / sizeof *CALLS };
@@ -219,6 +220,10 @@ static bool filter_compile_call(struct filter_program *p, const struct filter_ca
     if (call->number == SYS_mmap && range.traps_mappings) {
         filter_compile_mapping(p, range);
         return false;
+    }
+    if (call->number == SYS_pwritev2 && range.has_directory) {
+        filter_load_argument(p, 5);
+        filter_if(p, BPF_JSET, RWF_SYNC | RWF_DSYNC, true, SECCOMP_RET_USER_NOTIF);
     }
     for (size_t i = 0; i < 6; i++) {
         if (call->arguments[i] == ARG_FD) fd = i;

@@ -50,6 +50,8 @@ enum argument {
 
     ARG_DIRECTORY, /* of the next path */
     ARG_ANY_FD,
+    ARG_NEW_FD,
+    ARG_LOWEST_FD,
     ARG_PATH,
     ARG_OPEN_HOW,
     ARG_FLAGS,

@@ -10,8 +10,7 @@
 
 enum { DIRECT_ALIGNMENT = 4096 }; /* for O_DIRECT */
 
-/* A duplicate of the caller's descriptor, which shares its position. */
-static int proxy_write_borrow(const struct trap *trap)
+int proxy_write_borrow(const struct trap *trap)
 {
     char status[1024];
 

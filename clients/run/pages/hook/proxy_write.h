@@ -10,6 +10,8 @@
 
 #include "clients/run/pages/hook/trap.h"
 
+/* A duplicate of the caller's descriptor, which shares its position. -1 without pidfd_getfd(). */
+int proxy_write_borrow(const struct trap *trap);
 /* A descriptor through which the write has its exact effect, given the flags of the caller's.
  * Returns -1 if there is none, as for a write at the caller's position without pidfd_getfd(). */
 int proxy_write_open(const struct trap *trap, int flags);

@@ -30,6 +30,11 @@ static void trap_decode(struct trap *trap, const struct seccomp_data *data)
         case ARG_FD:
         case ARG_SYNCED_FD:
         case ARG_ANY_FD: trap->fd = (int)value; break;
+        case ARG_NEW_FD: trap->new_fd = (int)value; break;
+        case ARG_LOWEST_FD: trap->lowest_fd = (int)value; break;
+        case ARG_FCNTL_COMMAND:
+            trap->flags = (int)value == F_DUPFD_CLOEXEC ? O_CLOEXEC : 0;
+            break;
         case ARG_DIRECTORY: trap->paths[n_paths].directory = (int)value; break;
         case ARG_PATH: trap->paths[n_paths++].address = value; break;
         case ARG_OPEN_HOW: trap->open_how = value; break;
@@ -61,6 +66,7 @@ bool trap_receive(struct trap *trap, int listener)
     *trap = (struct trap){.number = call.data.nr,
                           .thread = (pid_t)call.pid,
                           .fd = -1,
+                          .new_fd = -1,
                           .offset = -1,
                           .listener = listener,
                           .id = call.id,

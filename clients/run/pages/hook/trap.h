@@ -18,7 +18,8 @@ struct trap {
     enum trap_type type;
     int number; /* of the system call */
     pid_t thread;
-    int fd; /* -1 for a call by name */
+    int fd;                /* -1 for a call by name */
+    int new_fd, lowest_fd; /* of a duplicate; new_fd is -1 if the kernel chooses it */
     int flags;
     mode_t mode;
     uid_t user;

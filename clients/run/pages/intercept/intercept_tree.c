@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sysmacros.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/outside.h"
@@ -17,6 +18,9 @@
 #include "clients/run/pages/tree/calls.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/mappings.h"
+
+static const char WITHOUT_GETFD[] =
+    "without pidfd_getfd(); give the container CAP_SYS_PTRACE";
 
 /* It needs no lock, so calls on other files never wait for a commit. */
 bool intercept_tree_contains(const struct intercept *in, const struct place *place)
@@ -317,9 +321,7 @@ static int intercept_write_through(struct intercept *in, const struct trap *trap
     struct why why;
     const int fd = proxy_write_open(trap, flags);
 
-    if (fd < 0)
-        return intercept_warn_of_sync_flag(
-            in, node, "without pidfd_getfd(); give the container CAP_SYS_PTRACE");
+    if (fd < 0) return intercept_warn_of_sync_flag(in, node, WITHOUT_GETFD);
     const ssize_t len = proxy_write(trap, fd);
 
     if (len < 0) return trap_is_waiting(trap) ? errno : NO_RESPONSE;
@@ -338,18 +340,73 @@ static int intercept_write(struct intercept *in, const struct trap *trap,
 {
     int64_t position;
     int flags;
+    /* With these flags, a write is trapped on any descriptor. */
+    const int sync = trap->flags & (RWF_SYNC | RWF_DSYNC) ? O_DSYNC : 0;
+    const bool is_observed = fd_range_contains(in->range, trap->fd);
 
-    if (databases_tracked(in->barrier, node) && !(node->file && node->file->syncs_writes))
+    if (is_observed && databases_tracked(in->barrier, node) &&
+        !(node->file && node->file->syncs_writes))
         return intercept_observe(in, trap, node);
     if (!trap_read_fd_state(trap, &position, &flags)) return intercept_unreadable(trap);
-    const int response = (flags & (O_ACCMODE | O_APPEND)) == O_RDWR
+    const int response = is_observed && (flags & (O_ACCMODE | O_APPEND)) == O_RDWR
                              ? intercept_observe(in, trap, node)
                              : CONTINUE;
 
-    return response == CONTINUE && intercept_syncs_writes(in, node, flags) &&
+    return response == CONTINUE && intercept_syncs_writes(in, node, flags | sync) &&
                    filter_holds_calls()
                ? intercept_write_through(in, trap, node, flags)
                : response;
+}
+
+/* The number that a duplicate must have, or -1. After close(1), dup() must return 1. */
+static int intercept_required_number(const struct intercept *in, const struct trap *trap)
+{
+    char link[TRAP_LINK_MAX];
+    struct trap stream = *trap;
+    struct stat info;
+
+    if (trap->new_fd >= 0) return trap->new_fd;
+    for (stream.fd = trap->lowest_fd; stream.fd <= STDERR_FILENO; stream.fd++) {
+        trap_fd_link(&stream, link);
+        if (lstat(link, &info)) return stream.fd;
+    }
+    return trap->lowest_fd > in->range.low ? trap->lowest_fd : -1;
+}
+
+/* A duplicate with O_SYNC must be trapped too. Other writes are found like outside ones. */
+static int intercept_duplicate(struct intercept *in, const struct trap *trap,
+                               struct tree_node *node)
+{
+    char path[PATH_MAX];
+    int64_t position;
+    int flags;
+
+    if (!node->file || !node->file->syncs_writes || trap->lowest_fd < 0 ||
+        !filter_holds_calls())
+        return CONTINUE;
+    if (!trap_read_fd_state(trap, &position, &flags)) return intercept_unreadable(trap);
+    if (!intercept_syncs_writes(in, node, flags)) return CONTINUE;
+    const int number = intercept_required_number(in, trap);
+
+    if (fd_range_contains(in->range, number)) return CONTINUE;
+    /* Programs redirect their crash reports so, and must still start. */
+    if (number == STDERR_FILENO)
+        return intercept_warn_of_sync_flag(in, node, "through standard error");
+    if (number >= 0) {
+        report_warning(
+            "refused to make %s descriptor %d: it has O_SYNC or O_DSYNC, and writes "
+            "through that number cannot wait for the cluster; use fsync instead, as "
+            "with dd conv=fsync, or --exclude the file",
+            tree_absolute(in->barrier->tree, node, path), number);
+        return EPERM;
+    }
+    const int fd = proxy_write_borrow(trap);
+
+    if (fd < 0) return intercept_warn_of_sync_flag(in, node, WITHOUT_GETFD);
+    const bool is_sent = fd_range_return(in->range, trap, fd, false);
+
+    close(fd);
+    return is_sent ? NO_RESPONSE : EMFILE;
 }
 
 static int intercept_locked_descriptor(struct intercept *in, const struct trap *trap,
@@ -357,18 +414,12 @@ static int intercept_locked_descriptor(struct intercept *in, const struct trap *
 {
     char path[PATH_MAX];
 
-    /* What is written through the copy is found like an outside write. */
-    if (trap->type == TRAP_DUPLICATE)
-        return node->file && node->file->syncs_writes &&
-                       intercept_syncs_writes(in, node, O_RDWR | O_DSYNC)
-                   ? intercept_warn_of_sync_flag(in, node,
-                                                 "through a duplicate of the descriptor")
-                   : CONTINUE;
+    if (trap->type == TRAP_DUPLICATE) return intercept_duplicate(in, trap, node);
     if (trap->type == TRAP_BYPASS) {
         calls_add_writer(in->barrier, node, O_RDWR);
         return CONTINUE;
     }
-    if (trap->fd % 2 && !node->is_excluded &&
+    if (trap->fd % 2 && fd_range_contains(in->range, trap->fd) && !node->is_excluded &&
         connections_kind(in->barrier, node) == FILE_DB && !node->is_reported) {
         node->is_reported = true;
         report_warning(
