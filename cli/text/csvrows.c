@@ -155,7 +155,7 @@ enum err csvrows_check(const struct csvrows *rows, const json_t *names, size_t n
                        "a title seems to precede the header on line %zu; use .import "
                        "--skip %zu, or --as-is if that line is data",
                        rows->first_line, n_skipped + 1 + rows->rows_before_first);
-    if (rows->headers.count > 0)
+    if (rows->headers.count > 0 && rows->headers.count < rows->n_rows)
         return csvrows_refuse(why, rows->headers.first_line, "repeats the header");
     if (rows->last_empty.count > 0)
         return csvrows_refuse(why, rows->last_empty.first_line,

@@ -19,7 +19,7 @@ WHOLE = "ddl&exact&blob_array"
 
 # --- the stream -----------------------------------------------------------------------------------
 
-Message = collections.namedtuple("Message", "event id data comment position")  # None what it has not; id is the position's index
+Message = collections.namedtuple("Message", "event id data comment")  # None what it has not; id is its index; data is parsed
 
 
 class Stream:
@@ -66,9 +66,9 @@ class Stream:
             if not line.endswith(b"\n"):
                 return None
             if line == b"\n":
-                position = fields.get("id")
+                position = self.position = fields.get("id")
                 return Message(fields.get("event"), position and int(position.partition("-")[0]),
-                               json.loads(fields["data"]) if "data" in fields else None, fields.get(""), position)
+                               json.loads(fields["data"]) if "data" in fields else None, fields.get(""))
             name, _, value = line[:-1].decode("utf-8").partition(": ")
             assert name in ("", "event", "id", "data") and name not in fields, line[:200]
             fields[name] = value

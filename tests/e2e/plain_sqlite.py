@@ -23,6 +23,8 @@ def _shown(value, declared):
     kind, rest = value[0], value[1:]
     if kind == "b" and not (declared in ("", "text", "json") or declared.startswith(TEXT_TYPES)):
         return base64.b64encode(bytes.fromhex(rest)).decode()
+    if kind == "b" and _text(value).encode() != bytes.fromhex(rest):
+        return list(bytes.fromhex(rest))
     return int(rest) if kind == "i" else float(rest) if kind == "r" else _text(value)
 
 

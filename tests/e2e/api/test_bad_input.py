@@ -90,8 +90,7 @@ def test_invalid_utf8_and_nul_in_strings(ready):
     assert ready.query("SELECT name, length(CAST(name AS BLOB)) FROM foo WHERE id = 3") == [["x\0y", 3]]
     # bytes that SQL makes are escaped on the way out
     assert b'\\ufffd' in ready.post("/db/query", ["SELECT CAST(x'ff41' AS TEXT)"]).body
-    # SQL ends at a NUL; as text it is SQLite's to judge
-    assert ready.post("/db/query", b'["SELECT 1\\u0000garbage"]').results[0]["values"] == [[1]]
+    assert ready.post("/db/query", b'["SELECT 1\\u0000garbage"]').status == 400
     assert ready.post("/db/query", b'["SELECT \xff"]').status == 400
 
 

@@ -180,7 +180,9 @@ def test_unicode_classes_match_as_in_re2(node, directory, endpoint, pattern, cho
 
 def test_a_filter_that_would_backtrack_for_ever_chooses_rightly(node, directory, endpoint):
     node.start(*configured(directory, endpoint.url, table_filter="^([a-z]+_?)+_pub$|^x.$"))
-    node.post("/db/execute", b'["CREATE TABLE x\xff(a)", "INSERT INTO x\xff VALUES(1)"]', headers={"Content-Type": "application/json"})
+    node.post("/db/load", b"PRAGMA foreign_keys=OFF;\nCREATE TABLE x\xff(a); CREATE TABLE door(a);"
+              b"CREATE TRIGGER g AFTER INSERT ON door BEGIN INSERT INTO x\xff VALUES(1); END", headers={"Content-Type": "text/plain"})
+    node.execute("INSERT INTO door VALUES(1)")  # only a dump may have such a name
     for table in "customer_payment_card_tokens_backup", "long_" * 100 + "pub_b", "long_" * 100 + "pub":
         index = write(node, "CREATE TABLE %s(a)" % table, "INSERT INTO %s VALUES(1)" % table)
     assert [e["table"] for g in endpoint.wait_index(index) for e in g["events"]] == ["x\ufffd", table]

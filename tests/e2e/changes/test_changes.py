@@ -326,11 +326,12 @@ def test_a_restored_cluster_refuses_the_id_of_another(node, make_node):
     backup = node.get("/db/backup").body
     index = write(node, "INSERT INTO t VALUES('before')")
     with Stream(node, f"since={index - 1}") as s:
-        position = s.next().position
+        assert s.next().id == index
+        position = s.position
     assert position.startswith(f"{index}-")
     later = write(node.restart(), "INSERT INTO t VALUES('later')")
     with Stream(node, headers={"Last-Event-ID": position}) as s:
-        assert s.next().position == position.replace(str(index), str(later), 1)
+        assert s.next() and s.position == position.replace(str(index), str(later), 1)
     restored = make_node().start()
     assert restored.post("/db/load", backup).status == 200
     wait_until(lambda: write(restored, "INSERT INTO t VALUES('after')") > index, "the new log to pass that index")

@@ -53,7 +53,7 @@ def test_a_launcher_remembers_the_recovered_cluster_until_its_record_is_removed(
     assert values(host) == "1"
 
 
-@pytest.mark.soak("current-3-2")
+@pytest.mark.soak("3-2")
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("survivors, missed", [(1, 1), (1, 3), (3, 2)])
 def test_a_launcher_follows_disk_images_once_they_have_as_many_recoveries(site, cluster, survivors, missed):

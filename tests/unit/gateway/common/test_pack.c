@@ -52,7 +52,7 @@ static void every_kind_of_value_is_packed_alike(void **state)
     static const char body[] =
         "[\"a\",[\"b\",0,-1,1,9223372036854775807,-9223372036854775808,1.5,0.0,-0.0,\"\","
         "\"x\",\"x''\",\"x'00ff'\",[],"
-        "true,null],[\"c\",{\"n\":1,\"\":2,\"long name\":\"text\"}],\" \"]";
+        "true,null],[\"c\",{\"n\":1,\"\":2,\"long name\":\"text\"}],\"\\u0000\"]";
 
     (void)state;
     packs_body(body, strlen(body));
