@@ -6,7 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define HAS_SNAPSHOT "-- has snapshot"
+#define HAS_SNAPSHOT   "-- has snapshot"
+#define HAS_WRITE_LOCK "-- has write lock"
 
 static void print_row(sqlite3_stmt *s)
 {
@@ -48,6 +49,10 @@ int main(int argc, char **argv)
         line[strcspn(line, "\n")] = '\0';
         if (strcmp(line, HAS_SNAPSHOT) == 0) {
             printf("%d\nend ? ?\n", sqlite3_txn_state(db, "main") != SQLITE_TXN_NONE);
+            continue;
+        }
+        if (strcmp(line, HAS_WRITE_LOCK) == 0) {
+            printf("%d\nend ? ?\n", sqlite3_txn_state(db, "main") == SQLITE_TXN_WRITE);
             continue;
         }
         int rc = run(db, line);

@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -93,14 +93,56 @@ def test_invalid_write_blocks_no_other_writer(node, tmp_path, isolation_level):
     for connect in partial(sqlite3.connect, tmp_path / "file.db"), partial(rqlited.connect, hosts(node)):
         with closing(connect(isolation_level=isolation_level)) as db, closing(connect(timeout=0)) as other:
             db.execute(STOCK)
-            for invalid in partial(db.execute, "DELETE FROM missing"), partial(db.executemany, "INSERT INTO missing VALUES (?)", zip(range(2000))):
-                with pytest.raises(sqlite3.OperationalError, match="no such table"):
-                    invalid()
+            for invalid in partial(db.execute, "DELETE FROM missing"), partial(db.executemany, "INSERT INTO missing VALUES (?)", [(0,)] * 2000):
+                for _ in range(2):
+                    with pytest.raises(sqlite3.OperationalError, match="no such table"):
+                        invalid()
                 other.execute("UPDATE stock SET n = n + 1")
                 other.commit()
                 db.execute("DELETE FROM stock")
                 db.rollback()
             assert db.execute("SELECT n FROM stock").fetchall() == [(2,)]
+
+
+@pytest.mark.parametrize("begin", ["BEGIN", "SAVEPOINT a", "BEGIN IMMEDIATE"])
+def test_statement_without_a_write_lock_blocks_writers_as_on_a_file(node, tmp_path, begin):
+    def is_locked(other):
+        try:
+            with other:
+                other.execute("UPDATE stock SET n = n WHERE 0")
+        except sqlite3.OperationalError as error:
+            assert "database is locked" in str(error)
+            return True
+        return False
+
+    node.start()
+    with closing(sqlite3.connect(tmp_path / "file.db")) as file:
+        file.execute("PRAGMA journal_mode = WAL")  # or else a read lock would block the writer
+    for connect in partial(sqlite3.connect, tmp_path / "file.db"), partial(rqlited.connect, hosts(node)):
+        with closing(connect()) as db, closing(connect(timeout=0)) as other:
+            db.execute(STOCK)
+            for sql in "DELETE FROM missing", "CREATE TABLE stock(n)", "CREATE TABLE IF NOT EXISTS stock(n)", "DROP TABLE IF EXISTS missing":
+                db.execute(begin)
+                for _ in range(2):
+                    with suppress(sqlite3.OperationalError):
+                        db.execute(sql)
+                    assert is_locked(other) == (begin == "BEGIN IMMEDIATE"), sql
+                db.execute("UPDATE stock SET n = n + 1")
+                assert lease(node)["held"] or connect.func is sqlite3.connect, sql
+                db.commit()
+            assert db.execute("SELECT n FROM stock").fetchall() == [(4,)]
+
+
+@pytest.mark.parametrize("other_commits", [True, False])
+def test_commit_conflicts_if_another_writer_has_used_the_lost_lease(node, other_commits):
+    node.start("-tx-heartbeat-timeout", "1ms").execute("CREATE TABLE event(who)")
+    with closing(rqlited.connect(hosts(node))) as slow, closing(rqlited.connect(hosts(node))) as fast:
+        slow.execute("INSERT INTO event VALUES ('slow')")
+        fast.execute("INSERT INTO event VALUES ('fast')")
+        fast.commit() if other_commits else fast.rollback()
+        with pytest.raises(rqlited.TransactionConflict, match="lost the write lease") if other_commits else nullcontext():
+            slow.commit()
+        assert slow.execute("SELECT who FROM event").fetchall() == [("fast" if other_commits else "slow",)]
 
 
 def test_connections_share_one_thread(node):

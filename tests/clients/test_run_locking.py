@@ -231,6 +231,16 @@ def test_a_loop_that_lost_the_lease_overwrites_nothing(app, node):
     assert node.one("SELECT x FROM t WHERE id = 2") == 120
 
 
+@costly_with_replica
+def test_a_transaction_that_lost_the_lease_to_an_unrelated_write_is_replayed(app, node):
+    db = app.connect()
+    assert db(*TABLES, "BEGIN IMMEDIATE", "UPDATE t SET x = x + 1 WHERE id = 2") == []
+    thaw = freeze(db)
+    node.execute("INSERT INTO q(v) VALUES('a')")
+    thaw()
+    assert db("COMMIT", "SELECT x FROM t WHERE id = 2") == [(21,)]
+
+
 def test_an_insert_with_returning_is_two_requests(app, node):
     def requests():
         counts = node.get("/debug/vars").json["http"]

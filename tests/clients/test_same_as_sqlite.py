@@ -57,10 +57,10 @@ def exclusion_for_run(statements, theirs):
     return None
 
 
-def exclusion_for_heartbeats(statements, theirs):
+def exclusion_for_heartbeats(statements, other_has_lock):
     """The same for the Python and Go drivers, whose lease does not expire while one thread drives the other connection."""
-    if not all(map(NEEDS_NO_LEASE.match, theirs)) and not all(map(NEEDS_NO_LEASE.match, statements)):
-        return "a write that fails to prepare or has no effect takes the write lease, but no lock in SQLite"
+    if other_has_lock and not all(map(NEEDS_NO_LEASE.match, statements)):
+        return "a write that fails to prepare or has no effect waits for the write lease, but not for SQLite's lock"
     return None
 
 
@@ -104,18 +104,19 @@ class Comparison:
         with tempfile.TemporaryDirectory(dir=SCRATCH) as directory, closing(Pair(lambda: Lines(program, f"{directory}/db"))) as pair:
             assert not pair.send(0, SCHEMA).error
             pair.send(0, RECONNECT)
-            earlier, before_main = [[], []], [[], []]
+            earlier, before_main, has_lock = [[], []], [[], []], [False, False]
             for index, statements in steps:
                 outcome = pair.send(index, statements)
                 if outcome and exclusion(self.client, statements, outcome, earlier[index], before_main[1 - index]):
                     return
                 if outcome and self.client == "run" and exclusion_for_run(statements, earlier[1 - index]):
                     return
-                if outcome and self.client in ("rqlited", "go") and exclusion_for_heartbeats(statements, earlier[1 - index]):
+                if outcome and self.client in ("rqlited", "go") and exclusion_for_heartbeats(statements, has_lock[1 - index]):
                     return
                 earlier[index] = earlier[index] + statements if outcome and not outcome.autocommit else []
                 pending = earlier[index] and pair.send(index, ["-- has snapshot"]).rows == ["0"]
                 before_main[index] = earlier[index] if pending else []
+                has_lock[index] = bool(earlier[index]) and pair.send(index, ["-- has write lock"]).rows == ["1"]
                 yield outcome
 
     def agreed_outcomes(self, steps):
