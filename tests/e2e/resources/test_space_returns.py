@@ -72,7 +72,7 @@ def test_the_wal_is_emptied_once_another_programs_reader_has_gone(node, small_di
         error = write_until_refused(node, sql)
         assert error.startswith("disk full") and "a reader in another program keeps" in error
         node.wait_log(f"a reader in another program (process {reader.pid}) keeps")
-        snapshot(node)
+        node.post("/snapshot")  # refused if the checkpoint would no longer fit
     wait_until(lambda: wal_bytes(node) == 0, "an empty WAL")
     wait_until(lambda: not is_full(node), "free space")
     node.execute(UPDATE)
@@ -150,8 +150,14 @@ def test_the_error_names_a_follower_whose_reader_holds_the_space(make_node, smal
     cluster.wait_voters(2)
     fill(leader)
     follower.wait_rows("SELECT count(*) FROM t", [[500]])
+
+    def names_the_reader():
+        """A follower that lags runs out of space inside an entry, before the leader has heard that it is low."""
+        follower.wait_rows("SELECT max(n) FROM t", leader.query("SELECT max(n) FROM t"))
+        return "a reader keeps SQLite's WAL from being emptied on node 2" in (error_of(leader) or "")
+
     with other_reader(follower):
-        wait_until(lambda: "a reader keeps SQLite's WAL from being emptied on node 2" in (error_of(leader) or ""), "the cause", pause=0.01)
+        wait_until(names_the_reader, "the cause", pause=0.01)
     wait_until(lambda: wal_bytes(follower) == 0, "an empty WAL")
     wait_until(lambda: not error_of(leader), "a write")
 
