@@ -10,6 +10,7 @@
 struct object {
     struct db_token name; /* empty: none */
     size_t position;
+    bool is_emptied; /* so its client expects no rows in it */
 };
 
 struct survey {
@@ -30,7 +31,7 @@ static void unused_temp_use_all(struct survey *s)
 
 static void unused_temp_add(struct survey *s, const struct sql_class *c)
 {
-    const struct object new = {c->name, s->created++};
+    const struct object new = {.name = c->name, .position = s->created++};
 
     if (sql_token_names(&c->type, "trigger")) {
         s->trigger = new;
@@ -103,6 +104,17 @@ static void unused_temp_see_names(struct survey *s, const struct sql_class *c,
     }
 }
 
+static void unused_temp_see_write(struct survey *s, const struct sql_class *c,
+                                  const char *sql, const char *end)
+{
+    char key[SQL_KEY_MAX];
+    struct object *table = map_get(&s->unused, key, sql_token_key(&c->name, key));
+
+    if (!table || (c->schema.len > 0 && !c->temp)) return;
+    table->is_emptied =
+        sql_take(&sql, end, "delete") && !sql_contains(sql, (size_t)(end - sql), "where");
+}
+
 static void unused_temp_see_control(struct survey *s, enum sql_verb verb)
 {
     /* libSQL's batches end with a ROLLBACK that runs only after an error. */
@@ -130,6 +142,8 @@ static void unused_temp_see(struct survey *s, const char *sql, const char *end)
         s->trigger.name.len = 0;
     if (s->unused.count > 0 || s->trigger.name.len > 0)
         unused_temp_see_names(s, &c, sql, end);
+    if ((c.verb == SQL_INSERT || c.verb == SQL_UPDATE) && c.name.len > 0)
+        unused_temp_see_write(s, &c, sql, end);
     if (sql_creates_temp(&c) && c.name.len > 0 && !unused_temp_is_assertion(&c, end))
         unused_temp_add(s, &c);
 }
@@ -142,7 +156,8 @@ static const char *unused_temp_report(const struct survey *s)
 
     if (s->no_memory) return no_memory;
     for (size_t at = 0; (o = map_next(&s->unused, &at));)
-        if (first->name.len == 0 || o->position < first->position) first = o;
+        if (!o->is_emptied && (first->name.len == 0 || o->position < first->position))
+            first = o;
     if (first->name.len == 0 || s->began || s->savepoints > 0) return NULL;
     const char *text = arena_printf(
         s->arena,

@@ -159,7 +159,7 @@ def test_random_scripts_end_as_in_sqlite3_or_are_refused(server, tmp_path):
     ("a transaction may have a name", 0, 0, "BEGIN TRANSACTION mig;|DELETE FROM t;|COMMIT TRANSACTION mig;"),
     ("keys come on within one request", 0, 0, "PRAGMA recursive_triggers=ON;|PRAGMA foreign_keys=ON;|DELETE FROM p;"),
     ("and for half of a script", 0, 0, "CREATE TEMP TABLE k(a);|DELETE FROM p WHERE id=1;|PRAGMA foreign_keys=ON;|DELETE FROM p;"),
-    ("keys matter to ALTER", 1, 0, "PRAGMA legacy_alter_table=ON;|ALTER TABLE p RENAME TO p2;|PRAGMA foreign_keys=OFF;|INSERT INTO p2 VALUES(7);"),
+    ("keys matter to ALTER", 1, 0, "PRAGMA foreign_keys=ON;|PRAGMA legacy_alter_table=ON;|ALTER TABLE p RENAME TO p2;|PRAGMA foreign_keys=OFF;|INSERT INTO p2 VALUES(7);"),
     ("a value may have any quotes", 1, 0, "CREATE TEMP TABLE k(a);|PRAGMA foreign_keys=[off];|DELETE FROM p;"),
     ("an unknown value is not guessed", 1, 1, "PRAGMA foreign_keys=disable;|DELETE FROM p;"),
     ("a PRAGMA is skipped only if that is all", 0, 1, "PRAGMA journal_mode=WAL INSERT INTO arch SELECT * FROM t;"),

@@ -214,8 +214,8 @@ def test_a_temp_object_that_shadows_a_real_one_does_not_end_silently(cluster):
                  ["CREATE TABLE temp.u(a)", "ALTER TABLE u RENAME TO book"], [shadow, "SAVEPOINT s", "DROP TABLE book", "ROLLBACK TO s"]):
         db.run("BEGIN", *body)
         assert "shadows a name in main" in db("COMMIT") and not db.tx, body
-    assert "nothing was applied" in node.post("/db/execute?settings&transaction", [write, shadow, "DELETE FROM book RETURNING a"]).json["error"]
-    assert "TEMP table Book shadows" in node.post("/db/request?settings", [shadow, "DELETE FROM book RETURNING a"]).json["error"]
+    assert "nothing was applied" in node.post("/db/execute?settings&transaction", [write, shadow, "DELETE FROM book"]).json["error"]
+    assert "TEMP table Book shadows" in node.post("/db/request?settings", [shadow, "DELETE FROM book"]).json["error"]
     assert db("SELECT * FROM chain") == []
     db.run("BEGIN", shadow, write, "DELETE FROM book", "DROP TABLE book", "CREATE TEMP TABLE more(a)", "COMMIT")
     assert "error" not in node.post("/db/execute?settings=discard_temp=1", [shadow, write]).text

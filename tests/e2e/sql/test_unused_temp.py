@@ -10,14 +10,14 @@ UNUSED = [
     ["CREATE TEMP TABLE bak(a)", "CREATE INDEX i ON bak(a)", "INSERT INTO bak SELECT * FROM p"],
     ["CREATE TEMP TABLE p AS SELECT * FROM p", "DELETE FROM main.p"], [COPY, "CREATE TEMP VIEW v AS SELECT * FROM bak"],
     ["CREATE TEMP TABLE bak(a CHECK(a > 0), b)", "INSERT INTO bak SELECT a, a FROM p"], ["BEGIN", COPY, "COMMIT"],
-    *([COPY, more] for more in ("DELETE FROM bak", "UPDATE bak SET a = 1", "ALTER TABLE bak ADD c", "ANALYZE bak", "INSERT INTO p VALUES('bak')")),
+    *([COPY, more] for more in ("DELETE FROM bak WHERE a = 5", "DELETE FROM bak; INSERT INTO bak SELECT * FROM p", "UPDATE bak SET a = 1", "ALTER TABLE bak ADD c", "ANALYZE bak", "INSERT INTO p VALUES('bak')")),
     ["SAVEPOINT s", COPY, "RELEASE s"], [COPY, "DROP TABLE bak", COPY],
     [*(f"CREATE TEMP TABLE t{i}(a); DROP TABLE t{i}" for i in range(20)), COPY],
 ]
 USED = [
     ["CREATE TEMP TABLE ok(n CHECK(n IN (0, 1)))", "INSERT INTO ok SELECT count(*) FROM pragma_foreign_key_check"],
     [COPY, 'SELECT * FROM "BAK"'], [COPY + "; DROP TABLE temp.bak"], [COPY, "INSERT INTO bak VALUES(1) RETURNING a"], [TRIGGER, WRITE],
-    [COPY, "SELECT * FROM 'bak'"], [COPY, "ALTER TABLE bak RENAME TO b", "SELECT * FROM b"], [COPY, "DELETE FROM p WHERE a IN (SELECT -a FROM bak)"],
+    [COPY, "DELETE FROM bak"], [COPY, "SELECT * FROM 'bak'"], [COPY, "ALTER TABLE bak RENAME TO b", "SELECT * FROM b"], [COPY, "DELETE FROM p WHERE a IN (SELECT -a FROM bak)"],
     [TRIGGER, "DROP TRIGGER g"], [COPY, "SELECT name FROM temp.sqlite_schema"], [COPY, "PRAGMA table_info('bak')"], ["BEGIN", COPY, "ROLLBACK"],
     ["CREATE TABLE temperature(temp)", "INSERT INTO temperature VALUES('; CREATE TEMP TABLE x(a)')"],
 ]
@@ -71,7 +71,7 @@ def test_only_the_request_that_ends_a_transaction_is_checked(table):
 
 
 def test_a_plain_request_reports_a_temp_table_that_hides_a_real_one(table):
-    statements = [WRITE, "CREATE TEMP TABLE p AS SELECT * FROM p", "DELETE FROM p RETURNING a"]
+    statements = [WRITE, "CREATE TEMP TABLE p AS SELECT * FROM p", "DELETE FROM p"]
     for params, rows in ("?transaction", [[1]]), ("", [[1], [2]]):
         assert "TEMP table p shadows" in table.execute(*statements, params=params, errors=True)[-1]["error"]
         assert table.query("SELECT * FROM p") == rows

@@ -201,7 +201,7 @@ def test_others_can_read_the_file_and_not_write_to_it(node):
     for act in (lambda: node.post("/snapshot"),
                 lambda: node.post("/db/load", node.get("/db/backup").body),
                 lambda: node.execute("VACUUM"),
-                lambda: node.execute("CREATE TEMP TABLE x(a); DELETE FROM x; DROP TABLE x"),
+                lambda: node.execute("CREATE TEMP TABLE x(a); DELETE FROM x"),
                 lambda: node.execute("PRAGMA recursive_triggers=1"),
                 lambda: node.execute("DELETE FROM t WHERE id % 2")):
         act()
@@ -224,7 +224,7 @@ def test_a_program_that_waits_to_write_changes_nothing(node):
     waiting = subprocess.Popen(["sqlite3", "-cmd", ".timeout 100000", node.in_data("db.sqlite"), "CREATE TABLE wrong(a)"],
                                stderr=subprocess.DEVNULL)
     for _ in range(300):
-        node.execute("CREATE TEMP TABLE x(a); DELETE FROM x; DROP TABLE x", "INSERT INTO t DEFAULT VALUES")
+        node.execute("CREATE TEMP TABLE x(a); DELETE FROM x", "INSERT INTO t DEFAULT VALUES")
     waiting.kill()
     waiting.wait()
     wait_until(lambda: node.query("SELECT count(*) FROM t") == [[300]], "all that was written")
