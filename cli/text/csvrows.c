@@ -76,7 +76,7 @@ void csvrows_add_field(struct csvrows *rows, const char *text, size_t len, bool 
     if (is_quoted) return;
     row->padded += !is_numeric_column && (*text == ' ' || text[len - 1] == ' ');
     if (index == 0) return;
-    row->unspaced += *text != ' ';
+    row->unspaced += *text != ' ' || text[len - 1] == ' ';
     row->has_spaced_text |= *text == ' ' && !is_numeric_column;
 }
 

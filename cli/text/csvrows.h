@@ -20,7 +20,7 @@ struct csvrows_column {
 struct csvrows_row {
     size_t fields, bare, empty, numbers; /* bare: empty, and not in quotes */
     size_t padded;                       /* unquoted, with a space at either end */
-    size_t unspaced;      /* unquoted, after the first, and without a leading space */
+    size_t unspaced; /* unquoted, after the first, and not with just a leading space */
     bool has_spaced_text; /* a column of text would keep such a space */
     bool has_no_key, is_labelled_total;
 };

@@ -511,11 +511,12 @@ static void render_append_csv_field(struct table *t, const char *text, size_t le
     buf_append_u8(out, '"');
 }
 
-/* Readers skip a blank line, and .import refuses one of bare separators. So a row that began
- * at `start` and has nothing else ends with a quoted field. */
-static void render_quote_empty_row(struct table *t, size_t column, size_t start)
+/* Readers skip a blank line, and .import refuses a last row of bare separators. So such a row,
+ * which began at `start`, ends with a quoted field. */
+static void render_quote_empty_row(struct table *t, size_t column, size_t start,
+                                   bool is_last)
 {
-    if (column + 1 == t->n_columns &&
+    if (column + 1 == t->n_columns && (column == 0 || is_last) &&
         t->out->len - start == column * strlen(render_separator(t->style)))
         buf_append_str(t->out, "\"\"");
 }
@@ -544,7 +545,8 @@ static void render_table_csv(struct table *t)
             else
                 buf_append(t->out, cell->data, cell->len);
             /* .import reads a quoted field as text, so NULLs keep their separators. */
-            if (c == 0 || json_is_string(value)) render_quote_empty_row(t, c, start);
+            if (c == 0 || json_is_string(value))
+                render_quote_empty_row(t, c, start, r + 1 == t->n_rows);
             render_end_field(t, c);
         }
     }
@@ -569,7 +571,7 @@ static void render_table_spreadsheet(struct table *t)
                 buf_append_u8(&t->cell, '\'');
             render_add_name_or_cell(t, r, c, "");
             render_append_csv_field(t, (const char *)t->cell.data, t->cell.len, false);
-            render_quote_empty_row(t, c, start);
+            render_quote_empty_row(t, c, start, r == t->n_rows);
             render_end_field(t, c);
         }
     }

@@ -39,7 +39,10 @@ def is_in_arrival_order(step, outcome):
 
 
 # Intended differences: the release, a test of the step and its new outcome, and the reason.
-CORRECTIONS = []
+CORRECTIONS = [
+    (LATEST, lambda step, new: "foreign_keys = OFF" in str(step) and new.error.startswith("transaction lost"),
+     "the PRAGMA now reaches its transaction, and so is the first to find that lost"),
+]
 
 
 def is_break(release, step, released, candidate):
@@ -86,7 +89,10 @@ def test_programs_of_the_previous_release_keep_their_results_and_rows(first_brea
 
 
 # Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.
-CORRECTED_RESULTS = []
+CORRECTED_RESULTS = [
+    (r"^GET /db/changes\?since=x", "since and Last-Event-ID have to be an index, or an event's id\n", "an id is no longer a number"),
+    (r"^default of tls_", "null", "an empty value now enables TLS, so tools must not offer one"),
+]
 ORDINARY_CLIENTS = {
     **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
     **{f"c-{api}": partial(ordinary_clients.c, api) for api in ("connection", "calls")},
