@@ -51,6 +51,8 @@ def is_break(release, step, released, candidate):
         return False
     if released.error and not candidate.error:
         return isinstance(step, Backlog) and not is_in_arrival_order(step, candidate)
+    if released.error.startswith("transaction lost") and candidate.error.startswith("the transaction was aborted"):
+        return False  # an earlier step has reported the loss, which only a correction allows
     return not any(release == corrected and applies(step, candidate) for corrected, applies, _ in CORRECTIONS)
 
 
