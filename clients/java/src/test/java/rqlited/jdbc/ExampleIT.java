@@ -73,8 +73,9 @@ class ExampleIT {
     assertTrue(
         Files.readString(Path.of("example/src/main/java/example/Bank.java"))
             .contains(readme.split("```java\n")[1].split("```")[0].indent(2)));
+    String pages = readme + Files.readString(Path.of("../../docs/reference/driver-options.md"));
     for (Option option : Option.values()) {
-      assertTrue(readme.contains("`" + option.key + "`"), option.key);
+      assertTrue(pages.contains("`" + option.key + "`"), option.key);
     }
   }
 }
