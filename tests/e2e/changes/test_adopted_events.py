@@ -9,7 +9,7 @@ import pytest
 
 from conftest import wait_until
 from rqlite_files import command, write_bolt, write_log
-from test_cdc import configured, endpoint, write  # noqa: F401 (endpoint is a fixture)
+from test_cdc import configured, endpoint, wait_marked, write  # noqa: F401 (endpoint is a fixture)
 
 BODIES = {index: json.dumps({"node_id": "old", "payload": [{"index": index, "events": [{"op": "INSERT", "table": "t"}]}]}).encode()
           for index in (3, 4)}
@@ -44,6 +44,7 @@ def test_queued_events_arrive_first_and_once(stopped, directory, endpoint):  # n
     assert operations(endpoint, stopped.start(*flags)) == ["INSERT"] * 3
     assert endpoint.bodies[:2] == list(BODIES.values())
     wait_until(lambda: not waiting(stopped), "the end of the queue")
+    wait_marked(stopped, max(BODIES))  # until then, a restart repeats them
     assert operations(endpoint, stopped.stop().start(*flags)) == ["INSERT"] * 4
     assert sum(body in BODIES.values() for body in endpoint.bodies) == 2
 

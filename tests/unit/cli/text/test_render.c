@@ -127,7 +127,7 @@ static void csv_quotes_only_what_needs_it(void **state)
         RENDER_CSV,
         "{\"columns\":[\"a,b\"],\"values\":[[\"x\\\"y\"],[\" z\"],[\"l\\nm\"],[\"z \"],"
         "[\"a'b\"],[\"c\\rd\"]]}",
-        "\"a,b\"\n\"x\"\"y\"\n\" z\"\n\"l\nm\"\nz \na'b\n\"c\rd\"\n");
+        "\"a,b\"\n\"x\"\"y\"\n\" z\"\n\"l\nm\"\n\"z \"\na'b\n\"c\rd\"\n");
 }
 
 static void json_sorts_keys_and_tells_equal_names_apart(void **state)
