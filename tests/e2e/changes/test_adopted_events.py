@@ -9,7 +9,7 @@ import pytest
 
 from conftest import wait_until
 from rqlite_files import command, write_bolt, write_log
-from test_cdc import configured, endpoint, wait_marked, write  # noqa: F401 (endpoint is a fixture)
+from test_cdc import configured, endpoint, write  # noqa: F401 (endpoint is a fixture)
 
 BODIES = {index: json.dumps({"node_id": "old", "payload": [{"index": index, "events": [{"op": "INSERT", "table": "t"}]}]}).encode()
           for index in (3, 4)}
@@ -44,8 +44,9 @@ def test_queued_events_arrive_first_and_once(stopped, directory, endpoint):  # n
     assert operations(endpoint, stopped.start(*flags)) == ["INSERT"] * 3
     assert endpoint.bodies[:2] == list(BODIES.values())
     wait_until(lambda: not waiting(stopped), "the end of the queue")
-    wait_marked(stopped, max(BODIES))  # until then, a restart repeats them
-    assert operations(endpoint, stopped.stop().start(*flags)) == ["INSERT"] * 4
+    index = write(stopped, "INSERT INTO t VALUES(4)")  # the next entry is a mark; until then, a restart repeats events
+    wait_until(lambda: stopped.get("/status").json["store"]["raft"]["applied_index"] > index, "the mark")
+    assert operations(endpoint, stopped.stop().start(*flags)) == ["INSERT"] * 5
     assert sum(body in BODIES.values() for body in endpoint.bodies) == 2
 
 

@@ -69,8 +69,8 @@ def endless_read(node):
 def test_the_wal_is_emptied_once_another_programs_reader_has_gone(node, small_disk, sql):  # noqa: F811
     fill(small_disk(node).start(*FLAGS))
     with other_reader(node) as reader:
-        error = write_until_refused(node, sql)
-        assert error.startswith("disk full") and "a reader in another program keeps" in error
+        assert write_until_refused(node, sql).startswith("disk full")
+        wait_until(lambda: "a reader in another program keeps" in (error_of(node, sql) or ""), "the cause")
         node.wait_log(f"a reader in another program (process {reader.pid}) keeps")
         node.post("/snapshot")  # refused if the checkpoint would no longer fit
     wait_until(lambda: wal_bytes(node) == 0, "an empty WAL")

@@ -170,7 +170,9 @@ def test_a_load_whose_staged_file_is_corrupt_stays_in_the_database_file(node, di
 
 @pytest.mark.exhaustive
 def test_a_passing_read_error_does_not_replace_the_secret(node, disk):  # noqa: F811
-    secret = Path(node.start().kill().in_data("cluster-secret"))
+    secret = Path(node.start().in_data("cluster-secret"))
+    wait_until(secret.exists, "the secret")
+    node.kill()
     before = secret.read_bytes()
     disk.fail("read", "EIO", "cluster-secret")
     assert node.launch(env=disk.env()).wait_end() == 1 and "remove the file" in node.log()
