@@ -79,6 +79,8 @@ def test_a_file_shows_how_far_it_has_come(terminal, tmp_path, command):
     def serve(connection):
         with connection:
             while head := connection.recv(4096):
+                if not head.startswith((b"GET ", b"POST ")):  # a query's body, in a packet of its own
+                    continue
                 if b"/status" in head or b"/db/query" in head:
                     body = b'{"results":[{"values":[[4000]]}]}' if b"page_count" in head else b"{}"
                     connection.sendall(b"HTTP/1.1 200 OK\r\nX-Rqlite-Features: exact, nofk\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
