@@ -100,6 +100,17 @@ def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluste
     restart_under_load(nodes, restarts, hosts(*nodes) + "?tls=false", go_writer, stubs=True)
 
 
+@pytest.mark.parametrize("restarts", [3, pytest.param(60, marks=pytest.mark.soak)])
+def test_rolling_restarts_fail_no_short_transaction(cluster, go_writer, restarts):
+    nodes = cluster.start().nodes
+    url = hosts(*nodes) + "?tls=false"
+    commands = [[go_writer, "-planned", url], [sys.executable, HERE / "writer.py", "django", url]]
+    with writing(nodes[0], commands, ["go", "go-transaction", "go-once", "django-1", "django-2"]) as wait_for_progress:
+        for i in range(restarts):
+            wait_for_progress()
+            nodes[i % len(nodes)].restart()
+
+
 def test_restarts_over_mutual_tls_apply_each_write_once(node, directory, go_writer):
     restart_under_load([node], 2, "all:p%40ss@" + start_secure(node, directory), go_writer)
 

@@ -48,6 +48,22 @@ def driver_writers():
     return [autocommit, transactions, lambda: asyncio.run(asynchronous())]
 
 
+def django_writers():
+    """Requests with 30 ms of work, each on a new connection. Django retries nothing."""
+    from django.conf import settings
+    from django.db import connection, transaction
+
+    def write(name):
+        for row in rows(name):
+            with transaction.atomic(), connection.cursor() as cursor:
+                cursor.execute("INSERT INTO t VALUES (%s, %s)", row)
+                time.sleep(0.03)
+            connection.close()
+
+    settings.configure(DATABASES={"default": {"ENGINE": "rqlited.django", "NAME": f"rqlited://{url}"}})
+    return [lambda: write("django-1"), lambda: write("django-2")]
+
+
 def sqlite_writers():
     """For rqlite-run. The URL is the file's name."""
     import sqlite3
@@ -85,7 +101,8 @@ def fail(failure):
 
 
 threading.excepthook = fail
-threads = [threading.Thread(target=writer) for writer in {"driver": driver_writers, "sqlite": sqlite_writers, "stubs": stub_writers}[kind]()]
+KINDS = {"driver": driver_writers, "django": django_writers, "sqlite": sqlite_writers, "stubs": stub_writers}
+threads = [threading.Thread(target=writer) for writer in KINDS[kind]()]
 for thread in threads:
     thread.start()
 sys.stdin.read()

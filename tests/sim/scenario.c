@@ -23,6 +23,7 @@
  *     start N non-voter
  *     terminate N         SIGTERM, with the release of its read lease and the step-down
  *     release N           only the release
+ *     step-down N         POST /leader at N, which first lets transactions finish
  *     pace N PPM          N's clock runs so much faster from now on, or slower
  *     pause N MS          SIGSTOP
  *     hold N, free N      N's log is written and synced no more, or again
@@ -338,6 +339,13 @@ static void verb_release(struct story *s)
     struct host *h = host_up(s, word(s, 1));
 
     if (h) node_release_read_lease(h->node);
+}
+
+static void verb_step_down(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) requests_hand_over(h, NULL);
 }
 
 static void verb_resolve(struct story *s)
@@ -744,6 +752,7 @@ static const struct {
     {"fill", verb_fill},
     {"pace", verb_pace},
     {"release", verb_release},
+    {"step-down", verb_step_down},
     {"check", verb_check},
     {"transactions", verb_transactions},
     {"any-order", verb_any_order},

@@ -28,12 +28,12 @@ void serve_close_transactions(struct serve *s)
 
 void serve_fail_waiting(struct serve *s)
 {
-    members_end_step_downs(s, ERR_CLOSED, "store not open");
+    step_down_close(s);
     auto_transfer_end(s->o.transfer, true);
     members_fail_changes(s);
     ready_recheck(s, true);
     confirm_close(s);
-    serve_end_pause(s);
+    serve_end_pause(s, PAUSE_PLACEMENT | PAUSE_STEP_DOWN);
 }
 
 void serve_destroy(struct serve *s)
@@ -55,8 +55,7 @@ bool serve_is_loading(struct serve *s)
 void serve_on_transfer(struct serve *s, bool succeeded)
 {
     auto_transfer_end(s->o.transfer, false);
-    members_end_step_downs(s, succeeded ? ERR_OK : ERR_TIMEOUT,
-                           "leadership transfer timeout");
+    step_down_on_transfer(s, succeeded);
 }
 
 struct withdrawal {

@@ -4,6 +4,7 @@ package main
 import (
 	"context"
 	"database/sql"
+	"flag"
 	"fmt"
 	"io"
 	"log"
@@ -11,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"rqlited"
 )
@@ -24,7 +26,9 @@ func check(err error) {
 }
 
 func main() {
-	db, err := sql.Open("rqlited", "rqlited://"+os.Args[1]+"&retry_timeout="+os.Args[2]+"s")
+	planned := flag.Bool("planned", false, "add a writer whose transactions take 30 ms, and are never retried")
+	flag.Parse()
+	db, err := sql.Open("rqlited", "rqlited://"+flag.Arg(0)+"&retry_timeout="+flag.Arg(1)+"s")
 	check(err)
 	large, echo := strings.Repeat("x", 2_000_000), ""
 	check(db.QueryRow("SELECT ?", large).Scan(&echo))
@@ -55,6 +59,16 @@ func main() {
 			return err
 		})
 	})
+	if *planned {
+		start("go-once", func(name string, n int) error {
+			tx, err := db.Begin()
+			check(err)
+			_, err = tx.Exec(insert, name, n)
+			check(err)
+			time.Sleep(30 * time.Millisecond)
+			return tx.Commit()
+		})
+	}
 	_, err = io.Copy(io.Discard, os.Stdin)
 	check(err)
 	stopped.Store(true)
