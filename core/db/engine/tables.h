@@ -20,7 +20,7 @@
 #include "core/db/sql/context.h"
 #include "core/db/sql/told.h"
 
-enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 256 };
+enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 512 };
 enum { TABLES_SLOTS = 64 * (DB_TABLES_BITS - 2) }; /* a slot lies within one bit */
 
 struct sqlite3_stmt;
@@ -28,10 +28,12 @@ struct sqlite3_stmt;
 struct db_tables {
     bool known; /* the next is; not while entries go by older rules */
     uint64_t changed_at[DB_TABLES_BITS];
-    struct { /* a guess will do, so tables may push out each other */
+    struct tables_highest {
         _Atomic uint64_t table, index;
         _Atomic int64_t id;
     } highest[TABLES_IDS];
+    /* Upper bounds for the tables that were evicted from highest, by their first slot there. */
+    struct tables_highest evicted[TABLES_IDS];
     _Atomic uint64_t other_at; /* anything but rows; UINT64_MAX while not known */
     _Atomic uint64_t written_at[TABLES_SLOTS];
 };
@@ -58,7 +60,8 @@ void tables_take(struct db_tables *t, const uint8_t *data, size_t len);
 void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t id,
                      uint64_t index);
 void tables_forget_ids(struct db_tables *t);
-/* If entries after this one have inserted into it; else 0.  Any thread. */
+/* If entries after this one have inserted into it; else 0.  It may be too high if they have
+ * inserted into hundreds of tables.  Any thread. */
 int64_t tables_highest_id(const struct db_tables *t, uint64_t table, uint64_t index);
 
 static inline void tables_raise(_Atomic uint64_t *version, uint64_t index)
