@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Footprint: what a statement's result depends on, and what it changes (sqlite/footprint.c).
+ *
+ * A key is the hash of a b-tree and a prefix of its key columns. A lookup reads one key. A scan
+ * reads the prefix that it stays within, and a range of the next column. A write changes every
+ * prefix of its row. A footprint may be imprecise, because COMMIT validates all results anyway.
+ *
+ * The header is also compiled with SQLite, so it does not include sqlite3.h.
+ *
+ * Thread: the one that runs the statement.
+ */
+#ifndef CORE_DB_SQL_FOOTPRINT_H
+#define CORE_DB_SQL_FOOTPRINT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* A mask has one bit for each column, and one for the existence of the row. Columns from
+ * the 63rd on share a bit. */
+#define FOOTPRINT_EXISTS (UINT64_C(1) << 63)
+#define FOOTPRINT_ALL    UINT64_MAX
+
+enum { FOOTPRINT_MAX = 1 << 16, FOOTPRINT_CURSORS = 16, FOOTPRINT_RECENT = 16 };
+
+struct footprint_range {
+    uint64_t mask;     /* 0: it is empty */
+    int64_t low, high; /* of the next key column */
+};
+
+struct footprint_access {
+    uint64_t key;
+    struct footprint_range range;
+    bool reads, writes;
+    bool for_update; /* the caller's */
+};
+
+struct footprint {                  /* all zeros: empty */
+    struct footprint_access *items; /* owned, from malloc() */
+    size_t n, capacity;
+    bool unbounded; /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
+
+    /* The rest belongs to sqlite/footprint.c. */
+    bool analyzed; /* the next two describe the running statement */
+    uint64_t observed[FOOTPRINT_CURSORS], changed;
+    struct footprint_scan {
+        const void *cursor; /* NULL: the slot is free */
+        uint32_t item;
+        uint8_t column;
+        bool ascends;
+    } scans[FOOTPRINT_CURSORS];
+    uint32_t recent[FOOTPRINT_RECENT];
+};
+
+/* Append what this thread's statements do from now on. NULL stops that. */
+void footprint_record(struct footprint *f);
+
+#endif

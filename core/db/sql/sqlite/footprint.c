@@ -1,0 +1,509 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Records a footprint (core/db/sql/footprint.h) before the opcodes that position or change a b-tree.
+ *
+ * The opcodes that step through a scan have no hook. Its extent is read from the cursor instead,
+ * when that is closed or positioned again.
+ */
+#include "core/db/sql/footprint.h"
+#include "core/db/sql/row_hash.h"
+
+enum { FOOTPRINT_COLUMNS = 8, FOOTPRINT_REGISTERS = 512, FOOTPRINT_SHARED_BIT = 62 };
+
+void footprint_record(struct footprint *f)
+{
+    footprint_here = f;
+    if (f) memset(f->scans, 0, sizeof f->scans);
+}
+
+/* --- columns ------------------------------------------------------------------------ */
+
+static u64 footprint_bit(int column)
+{
+    return (u64)1 << MIN(column, FOOTPRINT_SHARED_BIT);
+}
+
+static void footprint_mark(u8 *registers, int first, int n)
+{
+    for (int i = MAX(first, 0); i < first + n && i < FOOTPRINT_REGISTERS; i++)
+        registers[i] = 1;
+}
+
+static void footprint_mark_operands(const Op *op, u8 *read, u8 *assigned)
+{
+    const u8 flags = sqlite3OpcodeProperty[op->opcode];
+
+    switch (op->opcode) {
+    case OP_RealAffinity:
+    case OP_HaltIfNull:
+    case OP_Column: return;
+    case OP_ResultRow:
+    case OP_MakeRecord: footprint_mark(read, op->p1, op->p2); return;
+    case OP_IdxDelete: footprint_mark(read, op->p2, op->p3); return;
+    case OP_AggStep:
+    case OP_AggStep1: footprint_mark(read, op->p2, op->p5); return;
+    case OP_Function:
+    case OP_PureFunc:
+        footprint_mark(read, op->p2, op->p4.pCtx->argc);
+        footprint_mark(assigned, op->p3, 1);
+        return;
+    case OP_Copy:
+    case OP_SCopy:
+    case OP_Move: {
+        int n = op->opcode == OP_Move ? op->p3 : op->opcode == OP_Copy ? op->p3 + 1 : 1;
+
+        footprint_mark(read, op->p1, n);
+        footprint_mark(assigned, op->p2, n);
+        return;
+    }
+    }
+    if (flags & OPFLG_IN1) footprint_mark(read, op->p1, 1);
+    if (flags & OPFLG_IN2) footprint_mark(read, op->p2, 1);
+    if ((flags & OPFLG_IN3) || ((flags & OPFLG_JUMP) && op->p4type == P4_INT32))
+        footprint_mark(read, op->p3, op->p4type == P4_INT32 ? MAX(op->p4.i, 1) : 1);
+    if (flags & OPFLG_OUT2) footprint_mark(assigned, op->p2, 1);
+    if (flags & OPFLG_OUT3) footprint_mark(assigned, op->p3, 1);
+}
+
+/* The new record of an UPDATE that has no triggers and keeps the rowid; otherwise NULL. */
+static const Op *footprint_find_update(const Vdbe *v, int *cursor)
+{
+    const Op *record = NULL, *latest = NULL;
+
+    if (v->readOnly || v->nMem >= FOOTPRINT_REGISTERS) return NULL;
+    for (const Op *op = v->aOp; op < v->aOp + v->nOp; op++) {
+        if (op->opcode == OP_Program) return NULL;
+        if (op->opcode == OP_Delete && (op->p2 & OPFLAG_ISUPDATE) &&
+            !(op->p2 & OPFLAG_ISNOOP))
+            return NULL;
+        if (op->opcode == OP_MakeRecord) latest = op;
+        if (op->opcode != OP_Insert || !(op->p5 & OPFLAG_ISUPDATE)) continue;
+        if (record || !latest || latest->p3 != op->p2) return NULL;
+        record = latest;
+        *cursor = op->p1;
+    }
+    return record && record->p2 < FOOTPRINT_SHARED_BIT ? record : NULL;
+}
+
+/* An UPDATE neither observes nor changes a column that it only copies. */
+static void footprint_analyze(struct footprint *f, const Vdbe *v)
+{
+    u8 read[FOOTPRINT_REGISTERS], assigned[FOOTPRINT_REGISTERS];
+    int cursor = 0;
+    const Op *end = v->aOp + v->nOp, *record = footprint_find_update(v, &cursor);
+    u64 copied = 0;
+
+    f->analyzed = true;
+    memset(f->observed, 0, sizeof f->observed);
+    if (record) {
+        memset(read, 0, (size_t)v->nMem + 1);
+        memset(assigned, 0, (size_t)v->nMem + 1);
+        for (const Op *op = v->aOp; op < end; op++)
+            if (op != record) footprint_mark_operands(op, read, assigned);
+    }
+    for (const Op *op = v->aOp; op < end; op++) {
+        if (op->opcode != OP_Column) continue;
+        if (record) {
+            bool own = op->p1 == cursor && op->p2 < record->p2;
+            bool stored = op->p3 >= record->p1 && op->p3 < record->p1 + record->p2;
+            bool copies = own && op->p3 == record->p1 + op->p2;
+
+            if (copies)
+                copied |= footprint_bit(op->p2);
+            else
+                assigned[op->p3] = 1;
+            if (own && !read[op->p3] && (copies || !stored)) continue;
+        }
+        if (op->p1 < FOOTPRINT_CURSORS) f->observed[op->p1] |= footprint_bit(op->p2);
+    }
+    f->changed = record ? 0 : FOOTPRINT_ALL;
+    for (int i = 0; record && i < record->p2; i++)
+        if (!(copied & footprint_bit(i)) || assigned[record->p1 + i])
+            f->changed |= footprint_bit(i);
+}
+
+static bool footprint_knows_columns(struct footprint *f, const Vdbe *v)
+{
+    if (v->pFrame) return false;
+    if (!f->analyzed) footprint_analyze(f, v);
+    return true;
+}
+
+static u64 footprint_observed(struct footprint *f, const Vdbe *v, int cursor)
+{
+    return cursor < FOOTPRINT_CURSORS && footprint_knows_columns(f, v)
+               ? f->observed[cursor] | FOOTPRINT_EXISTS
+               : FOOTPRINT_ALL;
+}
+
+/* --- keys --------------------------------------------------------------------------- */
+
+static u64 footprint_tree(const VdbeCursor *c)
+{
+    return row_add(ROW_K2, ROW_INTEGER, c->pgnoRoot);
+}
+
+/* How many columns of an index take part in keys. */
+static int footprint_width(const VdbeCursor *c)
+{
+    return MIN(c->pKeyInfo->nKeyField, FOOTPRINT_COLUMNS);
+}
+
+static bool footprint_integer(const Mem *m, i64 *out)
+{
+    if (m->flags & (MEM_Int | MEM_IntReal))
+        *out = m->u.i;
+    else if ((m->flags & MEM_Real) && m->u.r > -9e18 && m->u.r < 9e18 &&
+             (double)(i64)m->u.r == m->u.r)
+        *out = (i64)m->u.r;
+    else
+        return false;
+    return true;
+}
+
+/* Values that compare equal have the same hash. */
+static u64 footprint_extend(u64 key, const Mem *m, const CollSeq *collation)
+{
+    i64 number;
+
+    if (m->flags & MEM_Null) return row_add(key, ROW_NULL, 0);
+    if (footprint_integer(m, &number)) return row_add(key, ROW_INTEGER, (u64)number);
+    if (m->flags & MEM_Real) return row_add_real(key, m->u.r);
+    if (!(m->flags & MEM_Str) || sqlite3IsBinary(collation))
+        return row_add(key, ROW_TEXT, row_bytes(m->z, (size_t)m->n));
+    for (int i = 0; i < m->n; i++)
+        if (m->z[i] != ' ')
+            key = row_add(key, ROW_TEXT, sqlite3UpperToLower[(u8)m->z[i]]);
+    return row_add(key, ROW_TEXT, 0);
+}
+
+static u64 footprint_prefix(const VdbeCursor *c, const Mem *values, int n)
+{
+    u64 key = footprint_tree(c);
+
+    for (int i = 0; i < n; i++)
+        key = footprint_extend(key, &values[i], c->pKeyInfo->aColl[i]);
+    return key;
+}
+
+/* Returns how many of the first FOOTPRINT_COLUMNS lie within size bytes. */
+static int footprint_decode(const u8 *record, u32 size, Mem *values)
+{
+    u32 header, type;
+    int n = 0;
+
+    if (size == 0) return 0;
+    u32 i = getVarint32(record, header);
+
+    for (u32 at = header; header <= size && i < header && n < FOOTPRINT_COLUMNS; n++) {
+        i += getVarint32(record + i, type);
+        u32 len = sqlite3VdbeSerialTypeLen(type);
+
+        if (len > size - at) break;
+        sqlite3VdbeSerialGet(record + at, type, &values[n]);
+        at += len;
+    }
+    return n;
+}
+
+/* A write to the same b-tree makes a cursor save its key. */
+static int footprint_decode_entry(BtCursor *cursor, Mem *values)
+{
+    u32 size;
+
+    if (cursor->eState == CURSOR_REQUIRESEEK)
+        return footprint_decode(cursor->pKey, (u32)cursor->nKey, values);
+    if (cursor->eState != CURSOR_VALID) return 0;
+    getCellInfo(cursor);
+    const u8 *record = sqlite3BtreePayloadFetch(cursor, &size);
+
+    return footprint_decode(record, size, values);
+}
+
+static bool footprint_rowid(BtCursor *cursor, i64 *out)
+{
+    if (cursor->eState == CURSOR_REQUIRESEEK)
+        *out = cursor->nKey;
+    else if (cursor->eState == CURSOR_VALID)
+        *out = sqlite3BtreeIntegerKey(cursor);
+    else
+        return false;
+    return true;
+}
+
+/* --- accesses ----------------------------------------------------------------------- */
+
+/* A read of the whole key. NULL once the footprint is unbounded. */
+static struct footprint_access *footprint_add(struct footprint *f, u64 key, u64 mask)
+{
+    enum { FIRST_CAPACITY = 32 };
+
+    if (f->n == f->capacity && !f->unbounded) {
+        size_t capacity = f->capacity ? 2 * f->capacity : FIRST_CAPACITY;
+        void *items = capacity > FOOTPRINT_MAX
+                          ? NULL
+                          : realloc(f->items, capacity * sizeof *f->items);
+
+        f->unbounded = !items;
+        if (items) {
+            f->items = items;
+            f->capacity = capacity;
+        }
+    }
+    if (f->unbounded) return NULL;
+    f->items[f->n] = (struct footprint_access){
+        .key = key, .range = {mask, INT64_MIN, INT64_MAX}, .reads = true};
+    return &f->items[f->n++];
+}
+
+static struct footprint_access *
+footprint_add_row(struct footprint *f, const VdbeCursor *c, i64 rowid, u64 mask)
+{
+    return footprint_add(f, row_add(footprint_tree(c), ROW_INTEGER, (u64)rowid), mask);
+}
+
+/* next may be NULL. Rows that are written together usually share their prefixes. */
+static void footprint_write_prefix(struct footprint *f, u64 key, u64 mask,
+                                   const i64 *next)
+{
+    uint32_t *recent = &f->recent[key % FOOTPRINT_RECENT];
+    struct footprint_access *a = *recent < f->n ? &f->items[*recent] : NULL;
+    i64 low = next ? *next : INT64_MIN, high = next ? *next : INT64_MAX;
+
+    if (a && a->key == key && a->writes) {
+        a->range = (struct footprint_range){a->range.mask | mask, MIN(low, a->range.low),
+                                            MAX(high, a->range.high)};
+    } else if ((a = footprint_add(f, key, mask))) {
+        *recent = (uint32_t)f->n - 1;
+        *a = (struct footprint_access){
+            .key = key, .range = {mask, low, high}, .writes = true};
+    }
+}
+
+/* A change to an existing row also counts as a read. Otherwise two transactions that
+ * increment it would both proceed, and deadlock when they read the result. */
+static void footprint_write_row(struct footprint *f, const VdbeCursor *c, i64 rowid,
+                                u64 mask, bool exists)
+{
+    struct footprint_access *a = footprint_add_row(f, c, rowid, mask);
+
+    if (!a) return;
+    a->reads = exists;
+    a->writes = true;
+    footprint_write_prefix(f, footprint_tree(c), mask, &rowid);
+}
+
+static void footprint_write_entry(struct footprint *f, const VdbeCursor *c,
+                                  const Mem *values, int n)
+{
+    u64 key = footprint_tree(c);
+    i64 next;
+
+    f->unbounded |= n == 0;
+    for (int i = 0; i < MIN(n, footprint_width(c)); i++) {
+        footprint_write_prefix(f, key, FOOTPRINT_ALL,
+                               footprint_integer(&values[i], &next) ? &next : NULL);
+        key = footprint_extend(key, &values[i], c->pKeyInfo->aColl[i]);
+    }
+    footprint_write_prefix(f, key, FOOTPRINT_ALL, NULL);
+}
+
+static void footprint_delete(struct footprint *f, const VdbeCursor *c)
+{
+    Mem values[FOOTPRINT_COLUMNS];
+    i64 rowid;
+
+    if (!c->isTable)
+        footprint_write_entry(f, c, values,
+                              footprint_decode_entry(c->uc.pCursor, values));
+    else if (footprint_rowid(c->uc.pCursor, &rowid))
+        footprint_write_row(f, c, rowid, FOOTPRINT_ALL, true);
+    else
+        f->unbounded = true;
+}
+
+static void footprint_probe(struct footprint *f, const Vdbe *v, const Op *op,
+                            const VdbeCursor *c)
+{
+    Mem decoded[FOOTPRINT_COLUMNS];
+    const Mem *values = &v->aMem[op->p3];
+    int n = op->p4.i;
+
+    if (n == 0) {
+        n = footprint_decode((const u8 *)values->z, (u32)values->n, decoded);
+        values = decoded;
+    }
+    n = MIN(n, footprint_width(c));
+    for (int i = 0; i < n && op->opcode == OP_NoConflict; i++)
+        if (values[i].flags & MEM_Null) return;
+    footprint_add(f, footprint_prefix(c, values, n), FOOTPRINT_EXISTS);
+}
+
+/* A virtual table of main counts as one value. */
+static void footprint_virtual(struct footprint *f, const Vdbe *v,
+                              const sqlite3_vtab *instance, bool writes)
+{
+    if (!instance || !instance->pModule->xUpdate) return;
+    for (HashElem *e = sqliteHashFirst(&v->db->aDb[0].pSchema->tblHash); e;
+         e = sqliteHashNext(e)) {
+        Table *table = sqliteHashData(e);
+        const VTable *connected =
+            IsVirtual(table) ? sqlite3GetVTable(v->db, table) : NULL;
+
+        if (!connected || connected->pVtab != instance) continue;
+        u64 key = row_bytes(table->zName, strlen(table->zName));
+
+        if (writes)
+            footprint_write_prefix(f, key, FOOTPRINT_ALL, NULL);
+        else
+            footprint_add(f, key, FOOTPRINT_ALL);
+        return;
+    }
+}
+
+/* --- scans -------------------------------------------------------------------------- */
+
+/* The value of the scanned column, unless the cursor has left the scan's prefix. */
+static bool footprint_position(const struct footprint *f, const struct footprint_scan *s,
+                               i64 *out)
+{
+    const VdbeCursor *c = s->cursor;
+    Mem values[FOOTPRINT_COLUMNS];
+
+    if (c->nullRow) return false;
+    if (c->isTable) return footprint_rowid(c->uc.pCursor, out);
+    return footprint_decode_entry(c->uc.pCursor, values) > s->column &&
+           footprint_prefix(c, values, s->column) == f->items[s->item].key &&
+           footprint_integer(&values[s->column], out);
+}
+
+/* A scan that stops early, as with LIMIT, has read only up to its last row. */
+static void footprint_end_scan(struct footprint *f, struct footprint_scan *s)
+{
+    struct footprint_range *range = &f->items[s->item].range;
+    i64 at;
+
+    if (footprint_position(f, s, &at) && at >= range->low && at <= range->high)
+        *(s->ascends ? &range->high : &range->low) = at;
+    s->cursor = NULL;
+}
+
+static void footprint_close(const VdbeCursor *c)
+{
+    struct footprint *f = footprint_here;
+
+    for (struct footprint_scan *s = f->scans; s < f->scans + FOOTPRINT_CURSORS; s++)
+        if (s->cursor == c) footprint_end_scan(f, s);
+}
+
+static void footprint_begin_scan(struct footprint *f, const Vdbe *v, const Op *op,
+                                 const VdbeCursor *c)
+{
+    bool seeks = op->opcode != OP_Rewind && op->opcode != OP_Last;
+    bool ascends =
+        op->opcode == OP_Rewind || op->opcode == OP_SeekGE || op->opcode == OP_SeekGT;
+    const Mem *values = seeks ? &v->aMem[op->p3] : NULL;
+    int given = !seeks ? 0 : c->isTable ? 1 : op->p4.i, n = given;
+    i64 start;
+
+    if (seeks && (c->isTable || !(c->uc.pCursor->hints & BTREE_SEEK_EQ))) n--;
+    if (!c->isTable) n = MIN(n, footprint_width(c));
+    struct footprint_access *a =
+        footprint_add(f, footprint_prefix(c, values, n),
+                      c->isTable ? footprint_observed(f, v, op->p1) : FOOTPRINT_EXISTS);
+
+    if (!a || (!c->isTable && n == footprint_width(c))) return;
+    if (!c->isTable && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
+        ascends = !ascends;
+    if (n < given && footprint_integer(&values[n], &start))
+        *(ascends ? &a->range.low : &a->range.high) = start;
+    /* A scan that loses its slot keeps its open end. */
+    f->scans[op->p1 % FOOTPRINT_CURSORS] =
+        (struct footprint_scan){c, (uint32_t)f->n - 1, (uint8_t)n, ascends};
+}
+
+/* --- opcodes ------------------------------------------------------------------------ */
+
+/* Rowids are reserved by other means (core/fsm/transaction/ids.h). */
+static bool footprint_is_tracked(const Vdbe *v, const VdbeCursor *c)
+{
+    const Table *sequences = v->db->aDb[0].pSchema->pSeqTab;
+
+    return c && c->eCurType == CURTYPE_BTREE && !c->isEphemeral && c->iDb == 0 &&
+           c->pgnoRoot != SCHEMA_ROOT && !(sequences && c->pgnoRoot == sequences->tnum);
+}
+
+static void footprint_move(struct footprint *f, const Vdbe *v, const Op *op,
+                           const VdbeCursor *c)
+{
+    struct footprint_scan *s = &f->scans[op->p1 % FOOTPRINT_CURSORS];
+
+    if (s->cursor == c) footprint_end_scan(f, s);
+    switch (op->opcode) {
+    case OP_SeekRowid:
+    case OP_NotExists:
+        footprint_add_row(f, c, sqlite3VdbeIntValue(&v->aMem[op->p3]),
+                          footprint_observed(f, v, op->p1));
+        break;
+    case OP_Found:
+    case OP_NotFound:
+    case OP_NoConflict: footprint_probe(f, v, op, c); break;
+    case OP_Count: footprint_add(f, footprint_tree(c), FOOTPRINT_EXISTS); break;
+    case OP_SeekLT:
+    case OP_SeekLE:
+    case OP_SeekGE:
+    case OP_SeekGT:
+    case OP_Rewind:
+    case OP_Last: footprint_begin_scan(f, v, op, c); break;
+    }
+}
+
+static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *op)
+{
+    const VdbeCursor *c = v->apCsr[op->p1];
+    bool updates = op->p5 & OPFLAG_ISUPDATE;
+    i64 rowid;
+
+    if (!footprint_is_tracked(v, c)) return;
+    switch (op->opcode) {
+    case OP_DeferredSeek:
+        if (!c->nullRow && c->uc.pCursor->eState == CURSOR_VALID &&
+            sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
+            footprint_add_row(f, v->apCsr[op->p3], rowid,
+                              footprint_observed(f, v, op->p3));
+        break;
+    case OP_Insert:
+        footprint_write_row(f, c, v->aMem[op->p3].u.i,
+                            updates && footprint_knows_columns(f, v) ? f->changed
+                                                                     : FOOTPRINT_ALL,
+                            updates);
+        break;
+    case OP_Delete:
+        if (!(op->p2 & OPFLAG_ISNOOP)) footprint_delete(f, c);
+        break;
+    case OP_IdxInsert: footprint_write_entry(f, c, &v->aMem[op->p3], op->p4.i); break;
+    case OP_IdxDelete: footprint_write_entry(f, c, &v->aMem[op->p2], op->p3); break;
+    default: footprint_move(f, v, op, c);
+    }
+}
+
+__attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
+{
+    struct footprint *f = footprint_here;
+
+    /* Nested statements belong to a virtual table, or to a schema change. */
+    if (f->unbounded || v->db->nVdbeExec != 1) return;
+    switch (op->opcode) {
+    case OP_Transaction: f->analyzed = false; break;
+    case OP_SetCookie: f->unbounded = op->p1 == 0; break;
+    case OP_Clear: f->unbounded = op->p2 == 0; break;
+    case OP_VUpdate: footprint_virtual(f, v, op->p4.pVtab->pVtab, true); break;
+    case OP_VFilter:
+        footprint_virtual(f, v, v->apCsr[op->p1]->uc.pVCur->pVtab, false);
+        break;
+    case OP_SeekScan: /* it may skip the seek that follows it */
+        footprint_use_cursor(f, v, op + 1);
+        break;
+    default: footprint_use_cursor(f, v, op);
+    }
+}
