@@ -23,6 +23,26 @@ bool build_key_is_valid(const char *key)
     return n > 0 && n <= KEY_MAX && bytes_plain_end(p, p + n, "\x7f", 1) == p + n;
 }
 
+/* A decimal number from 1 to 2^63 - 1. */
+static bool build_read_serial(const char *text, uint64_t *out)
+{
+    size_t n = strlen(text);
+
+    if (n == 0 || n > 19 || strspn(text, "0123456789") != n) return false;
+    *out = strtoull(text, NULL, 10);
+    return *out > 0 && *out <= INT64_MAX;
+}
+
+const char *build_check_key(const char *key, const char *serial, uint64_t *number)
+{
+    if (!key) return serial ? "Idempotency-Serial needs an Idempotency-Key" : NULL;
+    if (!build_key_is_valid(key))
+        return "Idempotency-Key must be 1 to 255 printable characters";
+    if (serial && !build_read_serial(serial, number))
+        return "Idempotency-Serial must be a number from 1 on";
+    return NULL;
+}
+
 /* Scope and key, with a byte between them that neither can hold; two before the key of a
  * sender, so that it is never taken for that of a single request. */
 static bool build_scope(struct arena *arena, const char *user, const char *key,

@@ -10,6 +10,10 @@
 /* An idempotency key has 1 to 255 printable ASCII characters. */
 bool build_key_is_valid(const char *key);
 
+/* Check the headers Idempotency-Key and Idempotency-Serial, each of which may be NULL.
+ * Returns an error message or NULL, and sets *number if there is a serial. */
+const char *build_check_key(const char *key, const char *serial, uint64_t *number);
+
 /* Set once_key, scoped to the user (may be NULL), and once_print, the fingerprint of the
  * statements and options. All other fields of m must be set. */
 bool build_idempotent(Rqlite__QueryRequest *m, struct arena *arena, const char *user,

@@ -172,7 +172,9 @@ void hrana_response_end(struct hrana_call *c)
         buf_append_str(out, "],");
         response_put_baton(c, out);
     }
-    if (buf_error(out)) {
+    if (c->retry.status) {
+        hrana_respond_error(c->x, c->retry.status, c->retry.code, c->retry.why.text);
+    } else if (buf_error(out)) {
         hrana_respond_error(c->x, 500, "RESPONSE_TOO_LARGE",
                             "the response exceeds -http-max-memory; writes in this "
                             "request may have been applied");

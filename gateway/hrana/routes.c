@@ -8,9 +8,20 @@
 #include "gateway/hrana/call.h"
 #include "gateway/http/origin.h"
 
-enum route { V2_PIPELINE, V3_PIPELINE, V3_CURSOR, V2, V3, HEALTH, VERSION, N_ROUTES };
+enum route {
+    V2_PIPELINE,
+    V3_PIPELINE,
+    V3_RETRYABLE,
+    V3_CURSOR,
+    V2,
+    V3,
+    HEALTH,
+    VERSION,
+    N_ROUTES
+};
 static const char *const paths[N_ROUTES] = {
-    "/v2/pipeline", "/v3/pipeline", "/v3/cursor", "/v2", "/v3", "/health", "/version"};
+    "/v2/pipeline", "/v3/pipeline", "/v3/retryable", "/v3/cursor",
+    "/v2",          "/v3",          "/health",       "/version"};
 
 enum { PERMISSIONS = AUTH_QUERY | AUTH_EXECUTE };
 
@@ -159,7 +170,7 @@ static void hrana_on_parsed(struct aside *a)
         hrana_respond_error(a->x, 400,
                             why->code == ERR_INVALID ? "PROTOCOL_ERROR" : "BATON_INVALID",
                             why->text);
-    else
+    else if (retry_admit(c))
         hrana_run(c);
 }
 
@@ -175,6 +186,7 @@ static void hrana_serve(struct http_exchange *x, struct hrana_state *state)
     }
     c->x = x;
     c->cursor = hrana_route_of(&x->request) == V3_CURSOR;
+    c->retry.required = hrana_route_of(&x->request) == V3_RETRYABLE;
     c->idle_senders = &state->idle_senders[x->thread->index];
     c->aside = (struct aside){.x = x, .work = hrana_parse, .then = hrana_on_parsed};
     auth_credentials(x, &c->user, &password);

@@ -7,21 +7,9 @@
  * Idempotency-Serial the key is a sender's, and the latest of its requests counts.
  */
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "gateway/common/build.h"
 #include "gateway/rqlite/api.h"
-
-/* A decimal number from 1 to 2^63 - 1. */
-static bool once_read_serial(const char *text, uint64_t *out)
-{
-    size_t n = strlen(text);
-
-    if (n == 0 || n > 19 || strspn(text, "0123456789") != n) return false;
-    *out = strtoull(text, NULL, 10);
-    return *out > 0 && *out <= INT64_MAX;
-}
 
 /* A key is that of whoever has proved to be its user.  It cannot be anybody's instead: with
  * the right password the request would be another one, and carried out twice. */
@@ -37,20 +25,10 @@ bool api_read_key(struct http_exchange *x, const char **out, uint64_t *number)
 {
     const char *key = *out = http_header(&x->request, "Idempotency-Key");
     const char *serial = http_header(&x->request, "Idempotency-Serial");
+    const char *invalid = build_check_key(key, serial, number);
 
-    if (!key && serial)
-        http_respond_text(x, 400, "Idempotency-Serial needs an Idempotency-Key");
-    if (!key) return !serial;
-    if (!build_key_is_valid(key)) {
-        http_respond_text(x, 400,
-                          "Idempotency-Key must be 1 to 255 printable characters");
-        return false;
-    }
-    if (serial && !once_read_serial(serial, number)) {
-        http_respond_text(x, 400, "Idempotency-Serial must be a number from 1 on");
-        return false;
-    }
-    return !once_refuse_stranger(x);
+    if (invalid) http_respond_text(x, 400, invalid);
+    return !invalid && !(key && once_refuse_stranger(x));
 }
 
 bool api_once(struct http_exchange *x, Rqlite__QueryRequest *m)
