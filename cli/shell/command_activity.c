@@ -126,13 +126,36 @@ void command_cancel(struct session *s, const char *arg)
     buf_fini(&path);
 }
 
+/* A follower counts only the reads that it serves itself. */
+static void activity_name_leader(struct session *s)
+{
+    json_t *raft = activity_get(s, "status?key=store.raft");
+    const char *state = json_string_value(json_object_get(raft, "state"));
+
+    if (state && strcmp(state, "Leader") != 0) {
+        json_t *nodes = activity_get(s, "nodes");
+        const char *url =
+            json_string_value(json_object_get(command_find_leader(nodes), "api_addr"));
+
+        session_warn("this node is not the leader, and counts only its own reads; for "
+                     "other statements, run .top on the leader (%s)",
+                     url ? url : "not known now");
+        json_decref(nodes);
+    }
+    json_decref(raft);
+}
+
 static void activity_reset_top(struct session *s)
 {
     const struct client_request request = {.method = "DELETE", .path = "db/statements"};
     struct client_reply reply;
 
-    if (session_send(s, &request, &reply) && reply.status != 204)
-        session_fail_status(s, &reply);
+    if (session_send(s, &request, &reply)) {
+        if (reply.status == 204)
+            activity_name_leader(s);
+        else
+            session_fail_status(s, &reply);
+    }
     client_reply_fini(&reply);
 }
 
@@ -157,10 +180,12 @@ void command_top(struct session *s, const char *arg)
     snprintf(path, sizeof path, "db/statements?sort=%s&limit=%s", sort, limit);
     json_t *json = activity_get(s, path);
 
-    if (json_is_false(json_object_get(json, "enabled")))
+    if (json_is_false(json_object_get(json, "enabled"))) {
         session_fail(
             s, "statement statistics are off on this node (-statement-stats=false)");
-    else if (json)
+    } else if (json) {
         activity_show(s, json_object_get(json, "statements"), columns);
+        activity_name_leader(s);
+    }
     json_decref(json);
 }

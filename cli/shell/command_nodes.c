@@ -89,16 +89,23 @@ void command_nodes(struct session *s, const char *arg)
     json_decref(nodes);
 }
 
-void command_leader(struct session *s, const char *arg)
+json_t *command_find_leader(json_t *nodes)
 {
-    json_t *nodes = session_get_either(s, "nodes", "leader"), *node;
-    /* The second is its entry alone. */
-    json_t *leader = json_is_true(json_object_get(nodes, "leader")) ? nodes : NULL;
+    json_t *node;
     const char *id;
 
-    (void)arg;
+    if (json_is_true(json_object_get(nodes, "leader"))) return nodes;
     json_object_foreach(
-        nodes, id, node) if (json_is_true(json_object_get(node, "leader"))) leader = node;
+        nodes, id, node) if (json_is_true(json_object_get(node, "leader"))) return node;
+    return NULL;
+}
+
+void command_leader(struct session *s, const char *arg)
+{
+    json_t *nodes = session_get_either(s, "nodes", "leader");
+    json_t *leader = command_find_leader(nodes);
+
+    (void)arg;
     if (leader)
         nodes_print_tree(s, leader);
     else if (nodes)

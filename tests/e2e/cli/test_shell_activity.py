@@ -35,6 +35,13 @@ def test_top_sorts_limits_and_resets(node, server):
     assert "CREATE TABLE" not in commands(server, ".top reset", ".top")
 
 
+def test_top_on_a_follower_names_the_leader(cluster):
+    leader = cluster.start(2).leader()
+    for command in ".top", ".top reset":
+        assert f"run .top on the leader (http://{leader.host}:{leader.http})" in commands(SimpleNamespace(address=("-p", cluster.follower().http)), command)
+        assert "leader" not in commands(SimpleNamespace(address=("-p", leader.http)), command)
+
+
 def test_top_leaves_out_the_shells_own_sql(server, tmp_path):
     (tmp_path / "rows.csv").write_text("a\n1\n")
     lines = [".top reset", ".backup copy.db", ".import --skip 1 rows.csv t", ".tables", ".schema", ".parameter set :a 1"]
