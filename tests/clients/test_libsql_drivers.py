@@ -1,4 +1,5 @@
 """libSQL's drivers and the ORMs on top of them, through a follower of three nodes."""
+import json
 import re
 import shutil
 import subprocess
@@ -7,7 +8,7 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 import toolbox
-from conftest import PATIENCE, ROOT
+from conftest import PATIENCE, ROOT, free_ports
 from libsql_fixtures import SOURCES, js, run  # noqa: F401 (fixture)
 
 
@@ -15,6 +16,7 @@ from libsql_fixtures import SOURCES, js, run  # noqa: F401 (fixture)
 def follower(cluster, monkeypatch):
     node = cluster.start(3).follower()
     monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{node.http}")
+    monkeypatch.setenv("DATABASE_NODES", f"127.0.0.1:{free_ports(1)[0]},127.0.0.1:{node.http}")
     return node
 
 
@@ -85,6 +87,14 @@ def test_prisma(js, cluster, items, monkeypatch):
     run("prisma", "generate", "--no-hints")
     run("node", "prisma.js")
     assert_only_the_committed_row(cluster)
+
+
+def test_knex_with_the_override_of_the_manual(follower, tmp_path):
+    override = re.search(r'`("overrides": .*?)`', Path(ROOT, "docs/reference/libsql.md").read_text(encoding="utf-8"))[1]
+    manifest = shutil.copytree(SOURCES / "knex", tmp_path / "knex") / "package.json"
+    manifest.write_text(json.dumps(json.loads(manifest.read_bytes()) | json.loads(f"{{{override}}}")), encoding="utf-8")
+    run(*toolbox.node_program("libsql-knex", manifest.parent, "main.js"))
+    assert follower.one("SELECT count(*) FROM t") == 2
 
 
 def test_drizzle_guide_and_migrations(js, follower):

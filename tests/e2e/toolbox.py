@@ -100,6 +100,23 @@ def node_program(name, source, main):
     return ["node", os.path.join(_once(name, make, _files(source), _output("node", "--version")), "src", main)]
 
 
+def packed_npm_package(name, source):
+    """The directory of a package after `npm pack` in a copy of its source, and `npm install` of that tarball."""
+    not_in_quick(name)
+    if shutil.which("npm") is None:
+        _unavailable("there is no Node.js with npm")
+    built = "dist", "node_modules"
+
+    def make(directory):
+        copy = shutil.copytree(source, os.path.join(directory, "source"), ignore=shutil.ignore_patterns(*built, "*.tgz"))
+        _run(["npm", "pack", "--pack-destination", directory], "npm pack", cwd=copy)
+        shutil.rmtree(copy)
+        _run(["npm", "install", "--no-audit", "--no-fund", "--prefix", directory, *Path(directory).glob("*.tgz")], "npm")
+    files = [file for file in _files(source) if not file[0].startswith(built)]
+    package, = Path(_once(name, make, files, _output("node", "--version"))).glob("node_modules/[!.]*")
+    return package
+
+
 def conda_program(name, package):
     """A program that Debian lacks: the one on the PATH, or else conda-forge's, where there is micromamba."""
     not_in_quick(name)

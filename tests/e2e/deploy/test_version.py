@@ -39,6 +39,10 @@ def test_the_python_package_has_the_version_and_sorts_after_earlier_releases():
     assert Version(VERSION) == Version(setting("clients/python/rqlited/__init__.py", "__version__"))
 
 
+def test_the_npm_package_has_the_version():
+    assert setting("clients/typescript/package.json", '"version"') == VERSION[1:]
+
+
 def test_the_chart_has_the_version_and_sorts_after_earlier_releases():
     assert setting("deploy/helm/Chart.yaml", "appVersion") == VERSION
     chart = tuple(map(int, setting("deploy/helm/Chart.yaml", "version").split(".")))
