@@ -297,6 +297,32 @@ static void words_of_the_sqlite3_shell(void **state)
     assert_false(sqltext_is_remark("-- #", 4));
 }
 
+static unsigned keywords_visited;
+
+/* Replaces the C library's, with which sqltext.c measures each keyword that it compares. */
+size_t strcspn(const char *text, const char *ends)
+{
+    size_t n = 0;
+
+    keywords_visited++;
+    while (text[n] && !strchr(ends, text[n])) n++;
+    return n;
+}
+
+static void a_word_is_compared_with_few_keywords(void **state)
+{
+    static const char sql[] = "INSERT INTO orders VALUES(1, 2.5, NULL, 3, 4, 5, 6, 'x');";
+    struct sqltext s;
+
+    (void)state;
+    keywords_visited = 0;
+    sqltext_init(&s);
+    sqltext_take(&s, sql, sizeof sql - 1);
+    assert_int_equal(sqltext_state(&s), SQLTEXT_DONE);
+    assert_int_equal(sqltext_kind(sql), SQLTEXT_WRITES);
+    assert_in_range(keywords_visited, 0, 60);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +336,7 @@ int main(void)
         cmocka_unit_test(the_verb_tells_the_kind),
         cmocka_unit_test(a_text_is_taken_by_statements),
         cmocka_unit_test(ignorable_lines),
+        cmocka_unit_test(a_word_is_compared_with_few_keywords),
         cmocka_unit_test(words_of_the_sqlite3_shell),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
