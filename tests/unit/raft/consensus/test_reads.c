@@ -152,6 +152,43 @@ static void a_round_goes_to_the_other_voters_when_the_fastest_is_silent(void **s
     machine_close(&m);
 }
 
+/* On a link of 40 ms, with a read every millisecond. */
+static void a_read_does_not_wait_for_a_round_that_cannot_confirm_it(void **state)
+{
+    enum { TRIP_MS = 40, READS = 120, HEDGE_MS = 4 };
+    uint64_t sent[READS + 2 * TRIP_MS] = {0}; /* the position, by the time */
+    unsigned rounds = 0, confirmed = 0;
+    struct machine m;
+
+    (void)state;
+    lead_three(&m);
+    machine_ack(&m, "b", 2);
+    machine_ack(&m, "c", 2);
+    for (uint64_t ms = 0; confirmed < READS; ms++) {
+        assert_in_range(ms, 0, READS + TRIP_MS + HEDGE_MS);
+        for (int event = 0; event < 3; event++) {
+            if (event == 0)
+                machine_tick(&m, 1);
+            else if (event == 1 && ms < READS)
+                machine_read(&m, ms);
+            else if (event == 2 && ms >= TRIP_MS && sent[ms - TRIP_MS])
+                echo(&m, "b", 2, sent[ms - TRIP_MS]);
+            else
+                continue;
+            const struct raft_message *to_b = sent_now(&m, RAFT_MSG_APPEND, "b");
+
+            if (to_b) sent[ms] = to_b->read;
+            rounds += to_b != NULL;
+            for (size_t i = 0; i < m.fx.n_reads; i++, confirmed++) {
+                assert_true(m.fx.reads[i].ok);
+                assert_in_range(ms - m.fx.reads[i].id, TRIP_MS, TRIP_MS + HEDGE_MS);
+            }
+        }
+    }
+    assert_in_range(rounds, 1, READS / HEDGE_MS + 5);
+    machine_close(&m);
+}
+
 static void an_append_carries_the_read_position(void **state)
 {
     struct machine m;
@@ -217,6 +254,7 @@ int main(void)
         cmocka_unit_test(no_read_is_confirmed_before_the_own_term_commits),
         cmocka_unit_test(reads_share_rounds),
         cmocka_unit_test(a_round_goes_to_the_other_voters_when_the_fastest_is_silent),
+        cmocka_unit_test(a_read_does_not_wait_for_a_round_that_cannot_confirm_it),
         cmocka_unit_test(an_append_carries_the_read_position),
         cmocka_unit_test(a_lost_round_is_made_up_by_the_next_heartbeat),
         cmocka_unit_test(waiting_reads_fail_when_leadership_is_lost),
