@@ -71,6 +71,25 @@ def test_a_kill_between_checkpoints_restores_only_the_listed_pages(node):
     writer.check()
 
 
+def test_small_writes_are_checkpointed_long_before_a_thousand_frames(node):
+    writer = Writer(node.start(*FLAGS))
+
+    def attempt():
+        """A node that is paused in a checkpoint takes its disk for slow, until the next snapshot."""
+        snapshot(ready_to_checkpoint(node))
+        before = ready_to_checkpoint(node).get("/debug/vars").json["db"]["checkpoints"]
+        for rowid in range(1, 101):  # one frame each
+            node.execute(f"UPDATE t SET n = n + 1 WHERE rowid = {rowid}")
+            writer.total += 1
+        return node.get("/debug/vars").json["db"]["checkpoints"] - before == 1
+
+    assert any(attempt() for _ in range(5))
+    assert writer.file.read_bytes() != snapshot_image(node)
+    node.kill().start()
+    assert 64 <= int(RESTORED.search(node.log())[1]) <= 101
+    writer.check()
+
+
 @pytest.mark.exhaustive
 def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file(node, directory):
     if shutil.disk_usage(directory).free < 2 << 30:
@@ -81,7 +100,7 @@ def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file
     assert counter(node, "num_wal_snapshots") == 0
     writer.write(3)
     wait_until(lambda: counter(node, "num_wal_snapshots") == 1, "a snapshot after 64 MiB")
-    assert wal.stat().st_size > 1000 * PAGE
+    assert wal.stat().st_size > STEP * PAGE
     with contextlib.closing(sqlite3.connect(f"file:{writer.file}?mode=ro", uri=True)) as reader:
         assert reader.execute(TOTAL).fetchone() == (writer.total,)
     writer.write()
