@@ -59,6 +59,7 @@ void tables_take(struct db_tables *t, const uint8_t *data, size_t len);
 
 void tables_note_row(struct db_tables *t, uint64_t table, bool inserted, int64_t id,
                      uint64_t index);
+void tables_note_truncation(struct db_tables *t, uint64_t table);
 void tables_forget_ids(struct db_tables *t);
 /* If entries after this one have inserted into it; else 0.  It may be too high if they have
  * inserted into hundreds of tables.  Any thread. */

@@ -155,6 +155,29 @@ bool allowance_count(struct db_allowance *a, int64_t bytes)
     return true;
 }
 
+bool allowance_borrow(struct db_allowance *a, uint64_t bytes, uint64_t max_bytes)
+{
+    struct db_reads *all = a->all;
+
+    if (all->memory > 0) {
+        if (atomic_load(&all->memory_used) >= all->memory) return false;
+        if (max_bytes > all->memory / 2) max_bytes = all->memory / 2;
+    }
+    if (atomic_fetch_add(&all->lent, bytes) + bytes > max_bytes) {
+        atomic_fetch_sub(&all->lent, bytes);
+        return false;
+    }
+    a->used -= (int64_t)bytes;
+    return true;
+}
+
+void allowance_repay(struct db_allowance *a, uint64_t bytes)
+{
+    a->used += (int64_t)bytes;
+    atomic_fetch_sub(&a->all->lent, bytes);
+    atomic_fetch_add(&a->all->freed, bytes);
+}
+
 void allowance_ceiling(struct db_allowance *a, int64_t more)
 {
     int64_t most = (int64_t)a->all->memory + a->schemas;

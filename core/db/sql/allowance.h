@@ -39,6 +39,7 @@ struct db_reads { /* of one database: the limits, and what all reads use togethe
         many; /* they are hundreds: memory is given in small steps, and none is set aside */
     char *scratch_dir; /* borrowed; where temporary files are */
     _Atomic uint64_t memory_used, files_used;
+    _Atomic uint64_t lent;   /* allowance_borrow(); not a part of memory_used */
     _Atomic uint64_t freed;  /* by reads that ended; see db_reads_freed() */
     _Atomic uint64_t old_ns; /* reads that began before this keep the WAL from its end */
 
@@ -159,6 +160,12 @@ void allowance_end(struct db_allowance *a);
 void allowance_own(struct db_allowance *a, _Atomic uint64_t *owner);
 /* Memory of others than SQLite counts, too, or (negative) no more.  False: too much. */
 bool allowance_count(struct db_allowance *a, int64_t bytes);
+
+/* The next so many bytes count against no limit, so no read fails because of them. False: all loans
+ * together would exceed max_bytes, or half of what one read may use, or memory is in demand. */
+bool allowance_borrow(struct db_allowance *a, uint64_t bytes, uint64_t max_bytes);
+/* After that memory has been freed. */
+void allowance_repay(struct db_allowance *a, uint64_t bytes);
 
 /* From now on it gets so much more at most (0: as ever).  To be refused that, or more than one
  * may have, ends nothing. */
