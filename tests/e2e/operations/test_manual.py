@@ -43,7 +43,7 @@ def make_workspace(path, node, forwards=False):
 
 
 @pytest.mark.quick
-@pytest.mark.exhaustive("docs/guides/extensions.md")
+@pytest.mark.exhaustive("docs/guides/extensions.md", "docs/guides/runbooks/undo-a-delete.md")
 @pytest.mark.parametrize("page", SCRIPTS)
 def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path):
     commands, expected = zip(*SCRIPTS[page], strict=True)
