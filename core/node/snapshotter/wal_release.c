@@ -25,6 +25,8 @@ enum {
 struct wal_release {
     struct way way;
     struct apply_task task;
+    struct applier_gate gate;
+    atomic_bool stops_follower; /* this follower's WAL is the reason that space is low */
     bool is_running, was_reported;
     uint64_t next_ms;
     uint64_t written; /* db_wal_written() a second ago */
@@ -38,6 +40,24 @@ struct wal_release {
     pid_t reader_pid; /* 0: it is in another PID namespace */
     int index_fd;     /* -1 until it is needed */
 };
+
+static void wal_release_report(const struct wal_release *w, enum room_reader kind,
+                               pid_t pid)
+{
+    const struct snapshots_options *o = &w->way.s->o;
+    char size[TEXT_SIZE_MAX], reader[64] = "a read on this node";
+
+    if (kind == ROOM_READER_OTHER)
+        snprintf(reader, sizeof reader, "a reader in another program");
+    if (kind == ROOM_READER_OTHER && pid)
+        snprintf(reader, sizeof reader, "a reader in another program (process %ld)",
+                 (long)pid);
+    text_size(size, db_wal_bytes(o->db));
+    logger_warn(o->node->logger, "store",
+                "%s keeps %s in SQLite's WAL, which grows with each write until that "
+                "read ends; see docs/guides/runbooks/out-of-space.md",
+                reader, size);
+}
 
 /* --- the apply thread ----------------------------------------------------------------- */
 
@@ -59,7 +79,7 @@ static void wal_release_open_index(struct wal_release *w)
 }
 
 /* F_GETLK ignores this process's own locks. */
-static bool wal_release_find_other_reader(struct wal_release *w)
+static bool wal_release_find_other_reader(struct wal_release *w, pid_t *pid)
 {
     struct flock lock = {.l_type = F_WRLCK,
                          .l_whence = SEEK_SET,
@@ -69,7 +89,7 @@ static bool wal_release_find_other_reader(struct wal_release *w)
     if (!w->way.s->o.node->on_disk) return false;
     wal_release_open_index(w);
     if (fcntl(w->index_fd, F_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return false;
-    w->reader_pid = MAX(lock.l_pid, 0);
+    *pid = MAX(lock.l_pid, 0);
     return true;
 }
 
@@ -77,7 +97,7 @@ static bool wal_release_find_other_reader(struct wal_release *w)
  * ending this node's reads may gain nothing, so that is only the last step before a refusal. */
 static enum db_readers wal_release_choose(struct wal_release *w)
 {
-    bool has_other = wal_release_find_other_reader(w);
+    bool has_other = wal_release_find_other_reader(w, &w->reader_pid);
     bool has_left = w->had_other && !has_other;
 
     w->had_other = has_other;
@@ -95,32 +115,44 @@ static enum err wal_release_attempt(struct apply_task *task, struct db *d,
     enum err e = d ? db_release_wal(d, wal_release_choose(w), &is_blocked, why) : ERR_OK;
 
     w->is_empty = d && !e && !is_blocked && db_wal_bytes(d) == 0;
-    w->reader = !is_blocked                        ? ROOM_READER_NONE
-                : wal_release_find_other_reader(w) ? ROOM_READER_OTHER
-                                                   : ROOM_READER_OWN;
+    w->reader = !is_blocked                                        ? ROOM_READER_NONE
+                : wal_release_find_other_reader(w, &w->reader_pid) ? ROOM_READER_OTHER
+                                                                   : ROOM_READER_OWN;
     (void)snapshots_way_home(&w->way, 0);
     return e;
 }
 
-/* --- the node thread ------------------------------------------------------------------ */
-
-static void wal_release_report(struct wal_release *w)
+/* A follower cannot refuse writes. If it ran out of space inside one, it could not empty the WAL
+ * once the reader had gone. So it waits between two entries. */
+static void wal_release_wait(struct applier_gate *gate)
 {
-    const struct snapshots_options *o = &w->way.s->o;
-    char size[TEXT_SIZE_MAX], reader[64] = "a read on this node";
+    struct wal_release *w = LIST_ITEM(gate, struct wal_release, gate);
+    struct snapshots *s = w->way.s;
+    bool is_blocked;
+    struct why why;
+    pid_t pid;
 
-    if (w->reader == ROOM_READER_OTHER)
-        snprintf(reader, sizeof reader, "a reader in another program");
-    if (w->reader == ROOM_READER_OTHER && w->reader_pid)
-        snprintf(reader, sizeof reader, "a reader in another program (process %ld)",
-                 (long)w->reader_pid);
-    text_size(size, db_wal_bytes(o->db));
-    logger_warn(o->node->logger, "store",
-                "%s keeps %s in SQLite's WAL, which grows with each write until that "
-                "read ends; see docs/guides/runbooks/out-of-space.md",
-                reader, size);
-    w->was_reported = true;
+    while (!atomic_load(&s->hurry)) {
+        const bool has_other = wal_release_find_other_reader(w, &pid);
+
+        if (db_release_wal(s->o.db, has_other ? DB_READERS_AWAIT : DB_READERS_END,
+                           &is_blocked, &why) ||
+            !is_blocked || !has_other || !atomic_load(&w->stops_follower))
+            break;
+        if (!atomic_load(&s->o.room->database_waits))
+            wal_release_report(w, ROOM_READER_OTHER, pid);
+        room_await_database(s->o.room);
+    }
+    room_database_goes_on(s->o.room);
+    atomic_store(&gate->is_closed, false);
 }
+
+void snapshots_release_wal_soon(struct snapshots *s)
+{
+    atomic_store(&s->wal_release->gate.is_closed, true);
+}
+
+/* --- the node thread ------------------------------------------------------------------ */
 
 static void wal_release_end(struct way *way)
 {
@@ -130,8 +162,10 @@ static void wal_release_end(struct way *way)
 
     w->is_running = false;
     w->next_ms = snapshots_now_ms(way->s) + AGAIN_MS;
-    if (matters && w->reader != ROOM_READER_NONE && (!w->was_reported || w->is_first))
-        wal_release_report(w);
+    if (matters && w->reader != ROOM_READER_NONE && (!w->was_reported || w->is_first)) {
+        wal_release_report(w, w->reader, w->reader_pid);
+        w->was_reported = true;
+    }
     if (w->is_empty && w->was_reported)
         logger_info(way->s->o.node->logger, "store", "SQLite's WAL is empty again");
     w->was_reported &= !w->is_empty;
@@ -174,7 +208,11 @@ uint64_t wal_release_run(struct wal_release *w, uint64_t now_ms)
     struct snapshots *s = w->way.s;
     struct room *room = s->o.room;
     enum space_wal need = room->wal.need;
+    const bool stops = need == SPACE_WAL_SHORT && s->o.node->on_disk &&
+                       raft_role(s->o.raft) != RAFT_LEADER;
 
+    atomic_store_explicit(&w->stops_follower, stops, memory_order_relaxed);
+    if (stops) snapshots_release_wal_soon(s);
     if (need == SPACE_WAL_AMPLE) return UINT64_MAX;
     uint64_t hold_ms = room_limit_hold(room, now_ms);
     bool is_new = need > room->wal.tried && need > SPACE_WAL_IDLE;
@@ -195,7 +233,9 @@ struct wal_release *wal_release_new(struct snapshots *s)
     if (!w) return NULL;
     w->way = (struct way){.s = s, .go = wal_release_end};
     w->task.run = wal_release_attempt;
+    w->gate.wait = wal_release_wait;
     w->index_fd = -1;
+    applier_gate(s->o.applier, &w->gate);
     return w;
 }
 

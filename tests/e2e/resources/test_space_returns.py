@@ -152,14 +152,24 @@ def test_the_error_names_a_follower_whose_reader_holds_the_space(make_node, smal
     follower.wait_rows("SELECT count(*) FROM t", [[500]])
 
     def names_the_reader():
-        """A follower that lags runs out of space inside an entry, before the leader has heard that it is low."""
-        follower.wait_rows("SELECT max(n) FROM t", leader.query("SELECT max(n) FROM t"))
         return "a reader keeps SQLite's WAL from being emptied on node 2" in (error_of(leader) or "")
 
     with other_reader(follower):
         wait_until(names_the_reader, "the cause", pause=0.01)
     wait_until(lambda: wal_bytes(follower) == 0, "an empty WAL")
     wait_until(lambda: not error_of(leader), "a write")
+
+
+@pytest.mark.exhaustive
+def test_a_follower_that_lags_for_want_of_space_resumes_after_its_reader(make_node, small_disk):  # noqa: F811
+    leader = fill(Cluster(make_node).add(*FLAGS))
+    follower = small_disk(make_node("2")).start(*FLAGS, "-raft-non-voter", "-join", f"127.0.0.1:{leader.raft}")
+    follower.wait_rows("SELECT count(*) FROM t", [[500]])
+    with other_reader(follower):
+        wait_until(lambda: error_of(leader) or "nothing more is written to the database" in follower.log(), "a stopped write", pause=0)
+        assert not any(error_of(leader) for _ in range(50))
+    follower.wait_rows("SELECT sum(n) FROM t", leader.query("SELECT sum(n) FROM t"))
+    follower.wait_ready()
 
 
 @pytest.mark.exhaustive
