@@ -139,3 +139,54 @@ def test_peewee_uses_its_functions(node, monkeypatch):
         for name, year in ("fiona", 1990), ("fred", 1991), ("declan", 1990):
             Person.create(name=name, born=datetime.date(year, 1, 2))
         assert [p.name for p in Person.select().where(Person.name.regexp("^f"), Person.born.year == 1990)] == ["fiona"]
+
+
+ROWS = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 100) "
+SHIFT = "UPDATE c SET v = shift(v)"
+RAISES = "CREATE TABLE c(id INTEGER PRIMARY KEY, v); CREATE TRIGGER g %s UPDATE ON c WHEN new.v IS NOT old.v + 5000 BEGIN SELECT RAISE(%s, 'no'); END"
+# A table c(id, v), and a statement in which a placeholder for shift() would fail.
+CONSTRAINED = [
+    ("CREATE TABLE c(id INTEGER PRIMARY KEY, v NOT NULL CHECK (v % 5000 = id))", SHIFT),
+    ("CREATE TABLE c(id INTEGER PRIMARY KEY, v NOT NULL UNIQUE)", SHIFT + " RETURNING shift(-v)"),
+    ("CREATE TABLE c(id INTEGER PRIMARY KEY, v NOT NULL ON CONFLICT ROLLBACK UNIQUE ON CONFLICT FAIL)", SHIFT),
+    ("CREATE TABLE c(id INTEGER PRIMARY KEY, v UNIQUE)", "UPDATE c SET id = shift(id)"),
+    ("CREATE TABLE c(id UNIQUE, v PRIMARY KEY) WITHOUT ROWID", SHIFT),
+    ("CREATE TABLE c(id INT, v INT, label ANY, g INT AS (v)) STRICT", "UPDATE c SET v = shift(v), label = label(shift(v))"),
+    ("CREATE TABLE c(id, v NOT NULL UNIQUE)", "INSERT INTO c SELECT id, shift(v) FROM c"),
+    ("CREATE TABLE c(id UNIQUE, v NOT NULL UNIQUE)", "INSERT INTO c SELECT id, -v FROM c WHERE 1 ON CONFLICT (id) DO UPDATE SET v = shift(v)"),
+    (RAISES % ("BEFORE", "ABORT"), SHIFT),
+    (RAISES % ("AFTER", "ROLLBACK"), SHIFT),
+    ("CREATE TABLE c(id, v); CREATE TABLE log(v NOT NULL UNIQUE); CREATE TRIGGER g AFTER UPDATE ON c BEGIN INSERT INTO log VALUES (new.v); END", SHIFT),
+    ("CREATE TABLE c(id, v UNIQUE); CREATE TABLE child(v REFERENCES c(v) ON UPDATE RESTRICT); "
+     "CREATE TRIGGER g AFTER INSERT ON c BEGIN INSERT INTO child VALUES (new.v); END", "UPDATE c SET v = shift(v) - 5000"),
+    ("CREATE VIRTUAL TABLE c USING rtree_i32(id, v, w)", "UPDATE c SET w = shift(v) - 5000"),
+    ("CREATE TABLE c(id, v)", "UPDATE c SET v = json_object(label(v), shift(v))"),
+    ("CREATE TABLE c(id, v)", "SELECT shift(shift(v) + iif(v % 2, 0, shift(shift(-v)))) FROM c"),
+]
+
+
+@pytest.mark.parametrize("begin", ["", "BEGIN"])
+def test_a_placeholder_that_violates_a_constraint_costs_no_run_for_each_row(node, monkeypatch, begin):
+    monkeypatch.setattr(rqlited._functions, "_MAX_RUNS", 6)
+
+    def outcomes(db, schema, sql):
+        db.create_function("label", 1, "#{}".format, deterministic=True)
+        columns = "c(id, v, w) SELECT i, i, i" if "rtree" in schema else "c(id, v) SELECT i, i"
+        db.executescript(f"PRAGMA foreign_keys = ON; {schema}; {ROWS} INSERT INTO {columns} FROM n")
+        found = []
+        for shift in (lambda v: 5001 if v == 90 else v + 5000), (lambda v: v + 5000):  # the first violates most constraints
+            db.create_function("shift", 1, shift, deterministic=True)
+            db.execute(begin)
+            try:
+                found.append(db.execute(sql).fetchall())
+            except sqlite3.DatabaseError as error:
+                found.append((type(error), str(error)))
+            found += db.in_transaction, db.execute("SELECT * FROM c ORDER BY id, v").fetchall()
+            db.commit()
+        db.executescript("DROP TABLE IF EXISTS child; DROP TABLE IF EXISTS log; DROP TABLE c")
+        return found
+
+    with closing(rqlited.connect(hosts(node.start()), isolation_level=None)) as db:
+        for case in CONSTRAINED:
+            with closing(sqlite3.connect(":memory:", isolation_level=None)) as reference:
+                assert outcomes(db, *case) == outcomes(reference, *case), case

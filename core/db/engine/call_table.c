@@ -8,6 +8,7 @@
 #include "core/db/engine/internal.h"
 #include "core/base/zone.h"
 #include "core/db/sql/call_names.h"
+#include "core/db/sql/collect.h"
 #include "core/db/sql/packed.h"
 
 enum { MISSES_BYTES = 2 << 20, FUNCTIONS_MAX = 256, NAME_MAX_BYTES = 255, DAY_S = 86400 };
@@ -157,7 +158,7 @@ static void call_function(sqlite3_context *ctx, int argc, sqlite3_value **argv)
         t ? map_get(&t->results, t->invocation.data, t->invocation.len) : NULL;
 
     if (t && t->tentative && (p ? (const void *)p == t : call_add_miss(t))) {
-        /* NULL would end a write to a NOT NULL column at each new row. */
+        /* With NULL, a write to a NOT NULL column would skip the row's later calls. */
         if (t->placeholder && !t->step->reads) call_return(ctx, t->placeholder);
     } else if (!p) {
         sqlite3_result_error(ctx, MISSING, -1);
@@ -318,6 +319,7 @@ int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_st
     if (rc != SQLITE_OK || !t->client) return rc;
     rc = dbconn_exec(c, "SAVEPOINT rqlite_calls");
     t->tentative = rc == SQLITE_OK;
+    if (t->tentative) collect_watch(&step->voided);
     return rc;
 }
 
@@ -328,6 +330,7 @@ int call_table_end(struct call_table *t)
     int rc = SQLITE_OK;
 
     c->call_table = zone_table = NULL;
+    collect_watch(NULL);
     if (t->step->voided) {
         rc = dbconn_exec(c, "ROLLBACK TO rqlite_calls");
         counters_back(c, t->counters);

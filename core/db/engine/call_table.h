@@ -4,7 +4,8 @@
  * thread waits for the client and the log replays without it.
  *
  * On a private database, a missing result voids the run: it continues with a placeholder to
- * find more misses, and is then undone. At COMMIT, a miss fails the step, which is a conflict.
+ * find more misses, also past violated constraints (collect.h), and is then undone. At COMMIT,
+ * a miss fails the step, which is a conflict.
  *
  * Thread: the connection's. It is reopened afterwards, which removes the functions.
  */
