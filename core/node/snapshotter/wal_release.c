@@ -123,7 +123,7 @@ static enum err wal_release_attempt(struct apply_task *task, struct db *d,
 }
 
 /* A follower cannot refuse writes. If it ran out of space inside one, it could not empty the WAL
- * once the reader had gone. So it waits between two entries. */
+ * once the reader had gone. So it waits between two entries, also for a snapshot's reader. */
 static void wal_release_wait(struct applier_gate *gate)
 {
     struct wal_release *w = LIST_ITEM(gate, struct wal_release, gate);
@@ -137,9 +137,9 @@ static void wal_release_wait(struct applier_gate *gate)
 
         if (db_release_wal(s->o.db, has_other ? DB_READERS_AWAIT : DB_READERS_END,
                            &is_blocked, &why) ||
-            !is_blocked || !has_other || !atomic_load(&w->stops_follower))
+            !is_blocked || !atomic_load(&w->stops_follower))
             break;
-        if (!atomic_load(&s->o.room->database_waits))
+        if (has_other && !atomic_load(&s->o.room->database_waits))
             wal_release_report(w, ROOM_READER_OTHER, pid);
         room_await_database(s->o.room);
     }
