@@ -226,6 +226,11 @@ uint64_t wal_release_run(struct wal_release *w, uint64_t now_ms)
     return MIN(hold_ms, w->next_ms);
 }
 
+bool wal_release_stops_follower(const struct wal_release *w)
+{
+    return atomic_load(&w->stops_follower);
+}
+
 struct wal_release *wal_release_new(struct snapshots *s)
 {
     struct wal_release *w = calloc(1, sizeof *w);

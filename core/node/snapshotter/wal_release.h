@@ -11,6 +11,7 @@
 #ifndef CORE_NODE_SNAPSHOTTER_WAL_RELEASE_H
 #define CORE_NODE_SNAPSHOTTER_WAL_RELEASE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct snapshots;
@@ -22,5 +23,7 @@ void wal_release_free(struct wal_release *w);
 
 /* After room_is_low(). Returns when to run it again at the latest. */
 uint64_t wal_release_run(struct wal_release *w, uint64_t now_ms);
+/* True while this follower applies nothing until its WAL is empty. */
+bool wal_release_stops_follower(const struct wal_release *w);
 
 #endif
