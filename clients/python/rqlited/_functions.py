@@ -75,7 +75,7 @@ class Functions:
         return _built_in[hosts]
 
     def used_by(self, statement: _sql.Statement) -> bool:
-        return not self._registered.keys().isdisjoint(statement.calls)
+        return statement.calls_any(self._registered.keys())
 
     def named_in(self, script: str) -> bool:
         folded = _sql.fold(script)
