@@ -155,7 +155,7 @@ def test_interrupt_reaches_a_read_at_the_first_node(cluster):
 
 def test_a_connection_loads_its_certificates_once(node, directory):
     url = start_secure(node, directory)
-    with (mock.patch("rqlited._transport._tls_context", wraps=rqlited._transport._tls_context) as loads,
+    with (mock.patch("rqlited._tls.context", wraps=rqlited._tls.context) as loads,
           closing(rqlited.connect("all:p%40ss@" + url, local_reads=True)) as db):
         assert db.execute("SELECT 1").fetchall() == [(1,)]
     assert loads.call_count == 1

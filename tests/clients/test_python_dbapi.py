@@ -5,6 +5,7 @@ import random
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 import rqlited
@@ -301,3 +302,16 @@ def test_a_legacy_rename_comes_with_its_pragmas(db, node):
     with db.changes(ddl=True) as stream:
         node.execute("ALTER TABLE before_rename RENAME TO b", "PRAGMA foreign_keys=ON", "ALTER TABLE b RENAME TO c")
         assert [(change.legacy_alter_table, change.foreign_keys) for change in (next(stream), next(stream))] == [(True, False), (True, True)]
+
+
+def test_connections_share_a_tls_context_until_a_file_changes(node, directory, monkeypatch):
+    url = "all:p%40ss@" + start_secure(node, directory)
+    authority = Path(rqlited._options.parse(url, {}).tls_ca)
+    monkeypatch.setenv("SSL_CERT_FILE", str(authority))
+    for options in {}, {"tls_ca": None}:
+        with closing(rqlited.connect(url, **options)) as first, closing(rqlited.connect(url, **options)) as second:
+            assert first._transport._tls is second._transport._tls
+    authority.write_bytes(Path(rqlited._options.parse(url, {}).tls_cert).read_bytes())
+    for options in {}, {"tls_ca": None}:
+        with pytest.raises(rqlited.Unavailable, match="certificate verify failed"):
+            rqlited.connect(url, **options)
