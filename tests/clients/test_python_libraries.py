@@ -1,5 +1,6 @@
 """SQLAlchemy's ORM, Alembic and pandas on the Python client."""
 import asyncio
+import runpy
 
 import pandas
 import pytest
@@ -141,3 +142,9 @@ def test_user_who_may_only_write_can_connect(node, directory):
         connection.exec_driver_sql("CREATE TABLE t AS SELECT 1 AS v")
     engine.dispose()
     assert node.one("SELECT v FROM t") == 1
+
+
+def test_an_old_sqlalchemy_is_named_as_the_cause(monkeypatch):
+    monkeypatch.setattr(sa, "__version__", "1.4.54")
+    with pytest.raises(ImportError, match="needs SQLAlchemy 2.0 or later, but 1.4.54 is installed"):
+        runpy.run_path(rqlited.sqlalchemy.__file__, run_name="rqlited.old")

@@ -131,6 +131,8 @@ class BaseCursor:
         self.description: tuple[tuple[Any, ...], ...] | None = None
         #: Stream a read also inside a transaction. With autocommit=False, open none for it.
         self.stream = False
+        #: Let execute() receive a streamed result into a temporary file, so that the program may fetch it slowly.
+        self.spool = False
         self._closed = False
         self._reply: Reply | None = None
         self._reader: Reader | None = None
@@ -169,6 +171,9 @@ class BaseCursor:
         try:
             connection._remote.interrupted = False
             reply = await connection._session.execute(statement, request, self.stream)
+            if reply.call and self.spool:
+                await reply.spool()
+                await connection._remote.catch_up()
             counters = connection._remote.connection
         finally:
             transport.lock.release()

@@ -5,13 +5,14 @@ from __future__ import annotations
 import math
 import sqlite3
 from collections import deque
-from typing import Any
+from typing import Any, cast
 
 from google.protobuf import descriptor_pb2, message_factory
 
 from . import database_pb2 as pb
 from . import errors
 from ._http2 import Call
+from ._spool import Spool
 from ._transport import Transport
 
 
@@ -78,6 +79,11 @@ class Reply:
             await self.receive(messages)
         except sqlite3.Error:
             pass
+
+    async def spool(self) -> None:
+        """Receive the rest, in bounded memory. Only a cursor may use the results afterwards."""
+        self.results = cast("deque[Any]", Spool(self.results))
+        await self.receive()
 
     async def discard(self) -> None:
         """Read to the end, and raise any error."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from typing import Any, Callable, Coroutine
 
-from sqlalchemy import event, exc, pool, util
+from sqlalchemy import __version__, event, exc, pool, util
 from sqlalchemy.dialects import registry
 from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
 
@@ -15,10 +15,18 @@ from . import _options
 from ._transport import Transport
 from ._values import Parameters
 
+if int(__version__.split(".")[0]) < 2:
+    raise ImportError(f"the dialect rqlited:// needs SQLAlchemy 2.0 or later, but {__version__} is installed; upgrade it")
+
 
 class _ExecutionContext(SQLiteExecutionContext):
-    def create_server_side_cursor(self) -> rqlited.Cursor:
+    def create_default_cursor(self) -> rqlited.Cursor:
         cursor = self._dbapi_connection.cursor()
+        cursor.spool = True
+        return cursor
+
+    def create_server_side_cursor(self) -> rqlited.Cursor:
+        cursor = self.create_default_cursor()
         cursor.stream = True
         return cursor
 
