@@ -2,9 +2,10 @@
 import json
 import os
 import re
+import subprocess
 
 import pytest
-from conftest import BIN, PATIENCE, free_ports
+from conftest import BIN, PATIENCE, ROOT, free_ports
 from django_fixtures import PROGRAMS, django, url  # noqa: F401 (fixture)
 from driver_fixtures import start_secure
 
@@ -35,6 +36,77 @@ def production(make_node):
 @pytest.mark.parametrize("stored_zone", ["UTC", "none", pytest.param("Europe/London", marks=pytest.mark.soak)])
 def test_dates_equal_those_on_a_file(django, node, stored_zone):
     django.run(PROGRAMS / "same_as_file.py", url(node.start()), "dates", STORED_ZONE=stored_zone)
+
+
+@pytest.mark.parametrize("stored_zone", ["UTC", *(pytest.param(zone, marks=pytest.mark.soak) for zone in ("none", "Europe/London"))])
+def test_durations_equal_those_on_a_file(django, node, stored_zone):
+    django.run(PROGRAMS / "same_as_file.py", url(node.start()), "durations", STORED_ZONE=stored_zone)
+
+
+NAMESAKES = """
+#include "sqlite3ext.h"
+SQLITE_EXTENSION_INIT1
+static void other(sqlite3_context *context, int argc, sqlite3_value **argv) { sqlite3_result_blob(context, "1", 1, SQLITE_STATIC); }
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    const char *names[] = {"regexp", "sha1", "bitxor", "cot"};
+    SQLITE_EXTENSION_INIT2(api);
+    for (int i = 0; i < 4; i++)
+        sqlite3_create_function(db, names[i], -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS, 0, other, 0, 0);
+    return SQLITE_OK;
+}
+"""
+
+
+def test_an_extension_with_djangos_function_names_changes_no_result(django, node, tmp_path):
+    library = tmp_path / "namesakes.so"
+    subprocess.run(["cc", "-shared", "-fPIC", f"-I{ROOT}/build/sqlite", "-o", library, "-x", "c", "-"], input=NAMESAKES, text=True, check=True)
+    django.run(PROGRAMS / "same_as_file.py", url(node.start("-extensions-path", str(library))), "extension")
+
+
+@pytest.mark.parametrize("kinds", ["Positive|Char", pytest.param(".*", marks=pytest.mark.soak)])
+def test_added_fields_need_no_copy_and_equal_those_on_a_file(django, node, kinds):
+    django.run(PROGRAMS / "added_fields.py", url(node.start()), kinds)
+
+
+@pytest.mark.parametrize("rows", [1100, pytest.param(100_000, marks=pytest.mark.soak)])
+def test_operations_on_many_rows_equal_those_on_a_file(django, node, rows):
+    django.run(PROGRAMS / "real_sizes.py", url(node.start()), str(rows), timeout=20 * PATIENCE)
+
+
+@pytest.mark.parametrize("interface, options, safe", [
+    ("wsgi", {}, "served"), ("asgi", {}, "served"),
+    pytest.param("wsgi", {"transaction_mode": "IMMEDIATE"}, "DatabaseLocked", marks=pytest.mark.soak)])
+def test_only_a_request_that_may_write_waits_for_a_writer(django, node, interface, options, safe):
+    responses = django.run(PROGRAMS / "atomic_requests.py", url(node.start()), interface, json.dumps(options)).splitlines()[-1]
+    assert responses.split() == [safe, "DatabaseLocked"] * 3 + ["DatabaseLocked"]
+
+
+def test_iterator_outlasts_its_connection_to_the_node(django, node):
+    """A node closes a stream that stalls. Here the node is killed instead, which needs no wait."""
+    node.start().execute("CREATE TABLE shop_order (id INTEGER PRIMARY KEY)",
+                         "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 4000) INSERT INTO shop_order SELECT i FROM n")
+    program = f"""
+import os
+from django.db.models import Value
+from shop.models import Order
+rows = Order.objects.values_list("pk", Value("x" * 10000)).iterator(10)
+next(rows)
+os.kill({node.process.pid}, 9)
+print("rest:", [pk for pk, _ in rows] == list(range(2, 4001)))
+"""
+    assert "rest: True" in manage(django, {"default": {"NAME": url(node)}}, "shell", "-c", program)
+    node.kill()
+
+
+def test_host_and_port_name_the_cluster(django, production, node):
+    program = "from shop.models import Order; print('found', Order.objects.values_list('pk').get())"
+    for entry in ({"NAME": "", "HOST": f"127.0.0.1:{free_ports(1)[0]}, localhost", "PORT": production.http},
+                  {"HOST": f"127.0.0.1:{production.http}"}):
+        assert "found (7,)" in manage(django, {"default": entry}, "shell", "-c", program)
+    for test_node, status, message in (node.start(), 0, "\nOK\n"), (production, 1, "the same cluster"):
+        databases = {"default": {"HOST": "127.0.0.1", "PORT": str(production.http), "TEST": {"NAME": url(test_node)}}}
+        assert message in manage(django, databases, "test", "shop.checks", "--noinput", status=status)
 
 
 def test_aggregates_equal_those_on_a_file(django, node):
@@ -136,6 +208,7 @@ def test_copy_of_a_test_database_is_refused(django, production, make_node):
 
 @pytest.mark.parametrize("entry, message", [
     ({"NAME": "db.sqlite3"}, "must be URLs"),
+    ({"NAME": "shop", "HOST": "127.0.0.1"}, "leave NAME empty"),
     ({"OPTIONS": {"database": "rqlited://127.0.0.1:1"}}, "unknown option 'database'"),
     ({"OPTIONS": {"autocommit": False}}, "Use the setting AUTOCOMMIT"),
 ])

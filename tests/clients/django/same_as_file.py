@@ -9,18 +9,14 @@ from datetime import date, datetime, timedelta
 from datetime import timezone as fixed
 from decimal import Decimal
 
-import django
+from beside_file import assert_same, connections, fetch, outcome, stored
 from django.conf import settings
-from django.db import connections, models
-from django.db.models import Count, F, Q, StdDev, TimeField, Variance, Window, functions
+from django.core.management.color import no_style
+from django.db import DataError, NotSupportedError, models
+from django.db.models import Count, ExpressionWrapper, F, Max, Min, OuterRef, Q, StdDev, Subquery, TimeField, Value, Variance, Window, functions
+from django.test.utils import CaptureQueriesContext
 from django.utils import timezone
-
-STORED_ZONE = os.environ.get("STORED_ZONE")
-settings.configure(INSTALLED_APPS=["shop"], USE_TZ=STORED_ZONE != "none", TIME_ZONE="UTC", DATABASES={
-    alias: {"ENGINE": engine, "NAME": name, "TIME_ZONE": None if STORED_ZONE == "none" else STORED_ZONE}
-    for alias, engine, name in (("default", "rqlited.django", sys.argv[1]), ("file", "django.db.backends.sqlite3", "file.db"))})
-django.setup()
-from shop.models import Order  # noqa: E402
+from shop.models import Order
 
 DATE_PARTS = "year iso_year quarter month week day week_day iso_week_day".split()
 DATE_UNITS, TIME_UNITS = "year quarter month week day".split(), "hour minute second".split()
@@ -46,8 +42,8 @@ def create(fill):
 
 def same(query, label):
     ours, expected = (list(query(Order.objects.using(alias).order_by("pk"))) for alias in ("default", "file"))
-    differences = [pair for pair in zip(ours, expected, strict=True) if repr(pair[0]) != repr(pair[1])]
-    assert expected and not differences, (label, differences[:3])
+    assert expected, label
+    assert_same(ours, expected, label)
 
 
 def check_dates():
@@ -82,6 +78,96 @@ def check_dates():
             same(lambda orders: orders.filter(Q(at__date=date(2023, 3, 26)) | Q(at__time__lt="00:01:00.5") | Q(at__week_day=1) |
                                               Q(at__quarter=2, at__hour__gte=12)).values_list("pk"), zone)
             same(lambda orders: orders.values(month=functions.TruncMonth("at")).annotate(Count("pk")).order_by("month"), zone)
+
+
+def check_durations():
+    class Span(models.Model):
+        start, end = models.DateTimeField(null=True), models.DateTimeField(null=True)
+        term = models.DurationField(null=True)
+        day, time = models.DateField(null=True), models.TimeField(null=True)
+
+        class Meta:
+            app_label = "shop"
+
+    moments = [None, "0001-01-01 00:00:00", "0001-01-03 00:00:00.000001", "1969-12-31 23:59:59.999999", "2023-03-26 00:59:59.120",
+               "2023-10-29 01:00:00+00:00", "2024-02-29 23:59:59.500000", "9999-12-29 23:59:59", "9999-12-31 23:59:59.999999"]
+    terms = [None, 0, 1, -1, 500000, -999999, 86400 * 10**6, -86400 * 10**6 - 1, 1.5]
+    rows = [(start, end, term, end and end[:10], end and end[11:].partition("+")[0]) for start in moments for end in moments for term in terms]
+    for alias in connections:
+        with connections[alias].schema_editor() as editor:
+            editor.create_model(Span)
+            editor.connection.cursor().executemany('INSERT INTO shop_span (start, "end", term, day, time) VALUES (%s, %s, %s, %s, %s)', rows)
+
+    def raw(alias, expression, condition):
+        """The values before Django converts them, and whether the client had to compute any."""
+        query = Span.objects.filter(condition).order_by("pk").values_list(expression).query
+        sql, parameters = query.get_compiler(alias).as_sql()
+        return outcome(fetch, alias, sql, *parameters), "django_" in sql
+
+    inner, hour = ~Q(start__startswith="0001-01-01") & ~Q(start__startswith="9999-12-31"), timedelta(hours=1)
+    fixed_moment = Value(datetime(2023, 3, 26, 1, 30, 0, 7, tzinfo=fixed.utc if settings.USE_TZ else None))
+    in_sql = [F("start") + F("term"), F("term") + F("start"), F("start") - F("term"), F("start") - hour + F("term") - timedelta(microseconds=1),
+              F("start") + (F("term") + hour), fixed_moment - F("term"), F("end") - F("start"), F("start") - fixed_moment,
+              F("start") + hour - F("end"), F("day") - Value(date.min), F("time") - Value(datetime.max.time()),
+              fixed_moment + (F("start") - fixed_moment)]
+    in_client = [F("day") - hour, ExpressionWrapper(F("day") + timedelta(0), models.DateTimeField()) + hour,
+                 Subquery(Span.objects.filter(pk=OuterRef("pk")).values("start")) + hour]
+    for expression in in_sql + in_client:
+        (ours, calls_client), (expected, _) = (raw(alias, expression, inner) for alias in connections)
+        assert isinstance(expected, list) and calls_client == (expression not in in_sql), expression
+        assert_same(ours, expected, expression)
+    for edge, sign in ("0001-01-01", -1), ("9999-12-31", 1):
+        for step in -sign, 0, sign:
+            shifted = F("start") + timedelta(microseconds=step)
+            ours, expected = (raw(alias, shifted, Q(start__startswith=edge))[0] for alias in connections)
+            assert (expected is DataError) == (step == sign)
+            assert_same(ours, expected, (edge, step))
+    for alias in connections:
+        Span.objects.using(alias).filter(inner).update(end=F("start") - F("term"), term=F("end") - F("start"))
+    assert_same(stored("default", "shop_span"), stored("file", "shop_span"), "update")
+    with CaptureQueriesContext(connections["default"]) as queries:
+        drawn = Span.objects.aggregate(low=Min(functions.Random()), high=Max(functions.Random()))
+        shuffled = list(Span.objects.order_by("?").values_list("pk", flat=True))
+    assert 0 <= drawn["low"] < 0.1 and 0.9 < drawn["high"] < 1 and shuffled != sorted(shuffled) == list(range(1, len(rows) + 1))
+    assert not any("RAND(" in query["sql"] for query in queries)
+
+
+def check_extension():
+    """The server has other functions named regexp, sha1, bitxor and cot."""
+    class Person(models.Model):
+        name = models.TextField()
+        order = models.ForeignKey(Order, models.CASCADE, null=True)
+
+        class Meta:
+            app_label = "shop"
+
+    def observe(alias):
+        with connections[alias].schema_editor() as editor:
+            editor.create_model(Person)
+        people = Person.objects.using(alias).order_by("pk")
+        people.bulk_create(Person(name=name) for name in ("ÄÖ", "x\ny", "x-y"))
+        found = [list(people.filter(**{lookup: pattern}).values_list("pk")) for lookup in ("name__regex", "name__iregex")
+                 for pattern in (r"^\w+$", "x.y", "äö", F("name"))]
+        found += people.values_list(F("pk").bitxor(6), functions.Cot(Value(Decimal("0.5"))))
+        people.update(name=functions.SHA1("name"))
+        return [*found, *stored(alias, "shop_person"), sorted(connections[alias].ops.sql_flush(no_style(), ["shop_order"], allow_cascade=True))]
+
+    create(lambda alias: None)
+    assert_same(*map(observe, connections), "extension")
+
+    def constrain():
+        with connections["default"].schema_editor() as editor:
+            editor.add_index(Person, models.Index(functions.SHA1("name"), name="hashed"))
+
+    for refused in constrain, lambda: fetch("default", "SELECT SHA1('a')"):
+        try:
+            refused()
+        except NotSupportedError as error:
+            assert "an extension of the server defines sha1()" in str(error)
+        else:
+            raise AssertionError("the extension's function was used")
+    assert fetch("default", "SELECT rqlited_sha1('a')") == fetch("file", "SELECT SHA1('a')")
+    fetch("default", "CREATE INDEX hashed ON shop_person (sha1(name))")
 
 
 def check_aggregates():
@@ -147,4 +233,6 @@ def measure_dates(rows, server_pid):
             print(zone, name, json.dumps(seconds))
 
 
-{"dates": check_dates, "aggregates": check_aggregates, "schema": check_schema, "measure": measure_dates}[sys.argv[2]](*sys.argv[3:])
+CHECKS = {"dates": check_dates, "durations": check_durations, "extension": check_extension, "aggregates": check_aggregates,
+          "schema": check_schema, "measure": measure_dates}
+CHECKS[sys.argv[2]](*sys.argv[3:])
