@@ -13,6 +13,7 @@ import pytest
 import rqlited
 from conftest import PATIENCE, ROOT, die_with_us, free_ports, wait_until
 from driver_fixtures import hosts, start_secure
+from libsql_fixtures import drizzle_load, js  # noqa: F401 (a fixture)
 
 HERE = Path(__file__).parent
 DRIVER_WRITERS = ["go", "go-transaction", "python", "python-transaction", "python-asyncio"]
@@ -101,14 +102,17 @@ def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluste
 
 
 @pytest.mark.parametrize("restarts", [3, pytest.param(60, marks=pytest.mark.soak)])
-def test_rolling_restarts_fail_no_short_transaction(cluster, go_writer, restarts):
+def test_rolling_restarts_fail_no_short_transaction(cluster, go_writer, js, restarts):  # noqa: F811
     nodes = cluster.start().nodes
     url = hosts(*nodes) + "?tls=false"
     commands = [[go_writer, "-planned", url], [sys.executable, HERE / "writer.py", "django", url]]
-    with writing(nodes[0], commands, ["go", "go-transaction", "go-once", "django-1", "django-2"]) as wait_for_progress:
+    names = ["go", "go-transaction", "go-once", "django-1", "django-2"]
+    with writing(nodes[0], commands, names) as wait_for_progress, drizzle_load(cluster) as drizzle:
         for i in range(restarts):
             wait_for_progress()
+            drizzle.wait_for_progress()
             nodes[i % len(nodes)].restart()
+    assert not any(drizzle.errors.values()), drizzle.errors
 
 
 def test_restarts_over_mutual_tls_apply_each_write_once(node, directory, go_writer):
