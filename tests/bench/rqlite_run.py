@@ -1,5 +1,4 @@
 """Unmodified applications under rqlite-run, beside PostgreSQL and a SQLite file. A part of bench.py."""
-import re
 import statistics
 import tempfile
 from pathlib import Path
@@ -15,9 +14,7 @@ PARENT = Path("/var/tmp")  # PostgreSQL's user needs access, and both servers mu
 
 def install() -> Path:
     output("bash", Path(ROOT, "tests/bench/compare/install"))
-    python = application.command("Python")[0]
-    output(python, "-m", "pip", "install", *re.findall(r"Django==\S+", Path(ROOT, "tests/clients/requirements.txt").read_text()))
-    return python
+    return application.django_python()
 
 
 def medians(*commands: list[Any]) -> list[float]:

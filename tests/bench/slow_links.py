@@ -146,6 +146,15 @@ def small_requests(d: Deployment) -> Iterator[Figure]:
         yield Figure(name + " on a follower", d.median(1, action, d.seconds / 8), d.link.seconds(2))
 
 
+def concurrent_reads(d: Deployment) -> Iterator[Figure]:
+    readers = [d.client(0) for _ in range(6)]
+    with repeating(*(reader.read for reader in readers), pause=0):
+        time.sleep(d.seconds / 2)
+    durations = [seconds for reader in readers for seconds in reader.durations]
+    for name, statistic in ("median", statistics.median), ("fastest", min):
+        yield Figure(f"{name} linearizable read, 6 clients", statistic(durations) if durations else None, d.link.seconds(1))
+
+
 def rows(size: int, d: Deployment) -> Iterator[Figure]:
     yield Figure(f"write of {size // KB:,} KB", d.median(0, partial(Client.write, size=size), d.seconds / 2), d.link.seconds(1, size))
 
@@ -253,6 +262,7 @@ PROFILES: dict[str, tuple[Link, Workload]] = {
     "row-1MB-loss": (Link(80, 100, 0.01), partial(rows, MB)),
     "row-10MB-2ms": (NEAR, partial(rows, 10 * MB)),
     "row-10MB-80ms": (Link(80, 1000), partial(rows, 10 * MB)),
+    "reads-concurrent": (Link(80, 100), concurrent_reads),
     "reads-leader": (THIN, partial(reads_beside_large_writes, 0)),
     "reads-follower": (THIN, partial(reads_beside_large_writes, 1)),
     "load": (THIN, partial(load, TRANSFER_BYTES)),

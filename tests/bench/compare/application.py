@@ -34,6 +34,12 @@ def command(language: str) -> list[Path]:
     return [BUILD / "python/bin/python", SOURCE / "main.py"]
 
 
+def django_python() -> Path:
+    python = command("Python")[0]
+    output(python, "-m", "pip", "install", *re.findall(r"Django==\S+", Path(ROOT, "tests/clients/requirements.txt").read_text()))
+    return python
+
+
 def describe(pgx: str) -> dict[str, str]:
     pgx_version, = re.findall(r"pgx/v5 v(\S+)", (SOURCE / "go.mod").read_text())
     psycopg_version, = re.findall(r"==(\S+)", (SOURCE / "requirements.txt").read_text())

@@ -18,7 +18,7 @@ from pathlib import Path
 
 from nodes import ROOT, RQLITED, rewrite_sync_rate
 
-from . import application, drivers, instructions, leader_change, lifecycle, postgres, rates, statements
+from . import application, avoidable, drivers, instructions, leader_change, lifecycle, postgres, rates, statements
 from .bank import OPERATIONS
 from .results import BASELINE, ON_DISK, OURS, POSTGRES, RQLITE, SQLITE, Row, markdown, number
 from .run import Run, output
@@ -39,6 +39,7 @@ STANDALONE = {
     "boot-join": lifecycle.boot_join, "restart": lifecycle.restart, "failover": lifecycle.failover,
     "run-failover": leader_change.write_pauses,
     "elections": lifecycle.elections, "footprint": lifecycle.footprint, "instructions": instructions.per_operation,
+    **avoidable.WORKLOADS,
 }
 WORKLOADS = [*APPLICATIONS, *rates.SINGLE_NODE, *STANDALONE]
 

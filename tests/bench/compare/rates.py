@@ -21,6 +21,11 @@ INSERT = "INSERT INTO events(k, name) VALUES(?, 'fiona')"
 SELECT = "SELECT name FROM points WHERE id = ?"
 SINGLE_NODE = {f"{name}-{connections}": (sql, connections)
                for connections in (1, 8, 64) for name, sql in (("insert", INSERT), ("select", SELECT))}
+INDEXED_INSERTS, INDEXED_KEYS = 20, 1_000_000_000
+INDEXED_SETUP = ["CREATE TABLE indexed(id {} PRIMARY KEY, a INTEGER, b INTEGER, name TEXT)",
+                 series(KEYS) + f"INSERT INTO indexed(a, b, name) SELECT i * 7919 % {KEYS} * 10000, i * 9973 % {KEYS} * 10000, 'fiona' FROM n",
+                 "CREATE INDEX indexed_a ON indexed(a)", "CREATE INDEX indexed_b ON indexed(b)"]
+INDEXED_INSERT = "INSERT INTO indexed(a, b, name) VALUES(?, ?, 'fiona')"
 MICROSECONDS = {"ns": 1e-3, "µs": 1, "ms": 1e3, "s": 1e6}
 
 
@@ -85,11 +90,7 @@ def single_node(run: Run, names: list[str]) -> None:
 
 def indexed_transaction(run: Run) -> None:
     """20 inserts into a table with two random indexes, which touch more pages than SQLite journals in memory."""
-    inserts, connections, keys = 20, 8, 1_000_000_000
-    setup = ["CREATE TABLE indexed(id {} PRIMARY KEY, a INTEGER, b INTEGER, name TEXT)",
-             series(KEYS) + f"INSERT INTO indexed(a, b, name) SELECT i * 7919 % {KEYS} * 10000, i * 9973 % {KEYS} * 10000, 'fiona' FROM n",
-             "CREATE INDEX indexed_a ON indexed(a)", "CREATE INDEX indexed_b ON indexed(b)"]
-    insert = "INSERT INTO indexed(a, b, name) VALUES(?, ?, 'fiona')"
+    inserts, connections, keys, setup, insert = INDEXED_INSERTS, 8, INDEXED_KEYS, INDEXED_SETUP, INDEXED_INSERT
     step = f"\\set a random(1, {keys})\n\\set b random(1, {keys})\n{insert.replace('?, ?', ':a, :b')};\n"
     script = f"\\startpipeline\nBEGIN;\n{inserts * step}COMMIT;\n\\endpipeline\n"  # one round trip, like ours
     row = run.add(Row(f"Transaction of {inserts} indexed inserts, {connections} connections", RATE, POSTGRES))

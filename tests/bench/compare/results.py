@@ -98,9 +98,9 @@ def layout(header: list[str], lines: list[list[str]]) -> str:
 
 
 def table(rows: list[Row]) -> str:
-    return layout(["Workload", *SYSTEMS, "Ratio (range)", "Server CPU (µs)"], [
+    return layout(["Workload", *SYSTEMS, "Ratio (range)", f"Ratio, {ON_DISK}", "Server CPU (µs)"], [
         [row.title if row.unit == RATE else f"{row.title} ({row.unit})", *(value_cell(row, system) for system in SYSTEMS),
-         ratio_cell(row.ratios(), row.reference), cpu_cell(row)] for row in rows])
+         *(ratio_cell(row.ratios(system), row.reference) for system in (OURS, ON_DISK)), cpu_cell(row)] for row in rows])
 
 
 def mean_ratio(rows: list[Row], mode: str) -> float:

@@ -109,24 +109,30 @@ def build(run: Run) -> None:
                 verify(f"{source} on {system}", db.value(f"SELECT count(*) FROM {source}"), count)
 
 
+def time_reads(run: Run, shell: Shell, queries: dict[str, str], reference: str = SQLITE) -> list[Row]:
+    """Boot each server from the shell's file, and add a row for each title and query."""
+    nodes = {system: run.node(system, str(shell.path.parent)) for system in run.binaries}
+    for node in nodes.values():
+        big.send(node, "/boot", shell.path)
+        node.settle()
+    databases = {**nodes, SQLITE: shell} if reference == SQLITE else nodes
+    rows = [run.add(Row(title, "CPU ms", reference)) for title in queries]
+    for row, sql in zip(rows, queries.values(), strict=True):
+        expected = shell.value(sql)
+        for system in interleave(databases, run.rounds):
+            db = databases[system]
+            before = db.cpu()
+            verify(f"{row.title} on {system}", db.value(sql), expected)
+            row.record(system, 1000 * (db.cpu() - before))
+    return rows
+
+
 def reads(run: Run) -> None:
     count = run.scaled(200_000)
     with run.scratch() as scratch:
         shell = Shell(Path(scratch, "shell.sqlite"))
         shell.value(TABLE, fill(count), FTS_TABLE, FTS_FILL)
-        nodes = {system: run.node(system, scratch) for system in run.binaries}
-        for node in nodes.values():
-            big.send(node, "/boot", shell.path)
-            node.settle()
-        databases = {**nodes, SQLITE: shell}
-        for title, sql in READS.items():
-            row = run.add(Row(f"{title}, {count:,} rows", "CPU ms", SQLITE))
-            expected = shell.value(sql)
-            for system in interleave(databases, run.rounds):
-                db = databases[system]
-                before = db.cpu()
-                verify(f"{title} on {system}", db.value(sql), expected)
-                row.record(system, 1000 * (db.cpu() - before))
+        time_reads(run, shell, {f"{title}, {count:,} rows": sql for title, sql in READS.items()})
 
 
 def long_write(run: Run) -> None:

@@ -1,0 +1,157 @@
+"""Operations whose cost lies in work that a server or client can avoid: rereading pages, parsing the schema, waiting or copying."""
+import argparse
+import os
+import sys
+import tempfile
+from pathlib import Path
+from statistics import median
+
+import big
+import slow_links
+import steady
+from nodes import BIN, ROOT
+
+from . import application, rates
+from .results import BASELINE, ON_DISK, OURS, POSTGRES, RQLITE, SQLITE, Row
+from .run import Run, children_cpu, interleave, output, series, verify
+from .statements import FTS_TABLE, READS, TABLE, Shell, fill, time_reads
+
+REREADS = {
+    "Rereads: join": READS["Query with a join"],
+    "Rereads: `count(DISTINCT …)`": "SELECT count(DISTINCT body) FROM t",
+    "Rereads: `IN (SELECT …)`": "SELECT count(*) FROM t WHERE body IN (SELECT body FROM t WHERE k % 2)",
+    "Rereads: automatic index": "SELECT count(*) FROM t a JOIN t b ON a.body = b.body",
+    "Rereads: `OFFSET`": "SELECT body FROM t ORDER BY body LIMIT 1 OFFSET (SELECT max(id) - 1 FROM t)",
+}
+WORDS = "INSERT INTO f VALUES('a')"
+SMALL_WRITES = {
+    "`INSERT` with `db_timeout`": ("?db_timeout=5s", ["INSERT INTO t1(a) VALUES(1)"]),
+    "Two FTS5 inserts": ("", [WORDS, WORDS]),
+    "`BEGIN`, an FTS5 insert and `COMMIT`": ("", ["BEGIN", WORDS, "COMMIT"]),
+    "`PRAGMA foreign_keys` and an `UPDATE`": ("", ["PRAGMA foreign_keys=ON", "UPDATE t1 SET a = 1 WHERE id = 1"]),
+}
+
+
+def rereads(run: Run) -> None:
+    count = run.scaled(200_000)
+    with run.scratch() as scratch:
+        shell = Shell(Path(scratch, "shell.sqlite"))
+        shell.value(TABLE, fill(count))
+        rows = time_reads(run, shell, {f"{title}, {count:,} rows": sql for title, sql in REREADS.items()}, RQLITE)
+    if RQLITE in run.binaries:
+        summary = run.add(Row("Rereads: the median of their ratios", "× rqlite", reference=""))
+        for system in run.binaries.keys() - {RQLITE}:
+            for ratios in zip(*(row.ratios(system) for row in rows), strict=True):
+                summary.record(system, median(ratios))
+
+
+def small_writes(run: Run) -> None:
+    tables, repeats = max(2, run.scaled(1000)), 40
+    schema = [f"CREATE TABLE t{n}(id INTEGER PRIMARY KEY, a); CREATE INDEX i{n} ON t{n}(a)" for n in range(tables)]
+    with run.scratch() as scratch:
+        nodes = {system: run.node(system, scratch) for system in run.binaries}
+        for node in nodes.values():
+            node.post("/db/execute?transaction", [*schema, FTS_TABLE])
+            node.post("/db/execute", [WORDS])
+            node.settle()
+        for title, (parameters, statements) in SMALL_WRITES.items():
+            row = run.add(Row(f"{title}, beside {tables:,} tables", "CPU ms", RQLITE))
+            for system in interleave(nodes, run.rounds):
+                before = nodes[system].cpu()
+                for _ in range(repeats):
+                    nodes[system].post("/db/execute" + parameters, statements)
+                row.record(system, 1000 * (nodes[system].cpu() - before) / repeats)
+        for system, node in nodes.items():
+            verify(f"FTS5 rows in {system}", node.value("SELECT count(*) FROM f('a')"), 1 + 3 * repeats * run.rounds)
+
+
+def distant_reads(run: Run) -> None:
+    if slow_links.namespaces.unavailable() or not slow_links.namespaces.privileged():
+        print("skipped: it needs root; without root, use --mode network --only reads-concurrent", file=sys.stderr)
+        return
+    rows = [run.add(Row(f"Linearizable reads of 6 clients, 80 ms between nodes: {which}", "round trips", reference=""))
+            for which in ("median", "fastest")]
+    opts = argparse.Namespace(nodes=3, seconds=max(2.0, 4 * run.scale), tls=False, read_leases=False, congestion_control="cubic")
+    for system in interleave([system for system in run.binaries if system in (OURS, BASELINE)], run.rounds):
+        with run.scratch() as scratch:
+            result = slow_links.measure(scratch, run.binaries[system], "reads-concurrent", opts)
+        verify(f"failed reads on {system}", result.failures, [])
+        for row, figure in zip(rows, result.figures, strict=True):
+            row.record(system, (figure.seconds or 0) / figure.limit_seconds)
+
+
+def lone_transaction(run: Run) -> None:
+    row = run.add(Row(f"Transaction of {rates.INDEXED_INSERTS} indexed inserts, 1 connection", "CPU µs"))
+    for system in interleave(run.binaries, run.rounds):
+        with run.scratch() as scratch:  # a new node, or a faster system would get a larger table
+            node = run.node(system, scratch)
+            node.post("/db/execute", [sql.format("INTEGER") for sql in rates.INDEXED_SETUP])
+            node.settle()
+            sample = rates.load(node, "/db/execute?transaction", rates.INDEXED_INSERT, 1, 1, keys=rates.INDEXED_KEYS, batch=rates.INDEXED_INSERTS)
+            verify(f"rows in {system}", node.value("SELECT count(*) FROM indexed"), rates.KEYS + rates.INDEXED_INSERTS * int(sample["requests"]))
+            row.record(system, sample["server_cpu_us"])
+
+
+def shell_script(run: Run) -> None:
+    """Only the shell's process counts. The baseline's shell is the one beside its server."""
+    count = run.scaled(100_000)
+    row = run.add(Row(f"The shell, for a dump of {count:,} rows", "CPU ms", SQLITE))
+    shells = {OURS: Path(BIN, "rqlite")}
+    if BASELINE in run.binaries and (beside := Path(run.binaries[BASELINE]).with_name("rqlite")).exists():
+        shells[BASELINE] = beside
+    script = run.directory / "dump.sql"
+    script.write_text(Shell(Path(":memory:")).value(TABLE, fill(count), ".dump") + "\n")
+    for system in interleave([*shells, SQLITE], run.rounds):
+        with run.scratch() as scratch, script.open() as text:
+            db = Shell(Path(scratch, "shell.sqlite")) if system == SQLITE else run.node(system, scratch)
+            command = ["sqlite3", "-init", "/dev/null", db.path] if isinstance(db, Shell) else [shells[system], "-p", db.http]
+            before = children_cpu()
+            output(*command, stdin=text, env=os.environ | {"HOME": scratch})
+            row.record(system, 1000 * (children_cpu() - before))
+            verify(f"rows in {system}", db.value("SELECT count(*) FROM t"), count)
+    script.unlink()
+
+
+def add_field(run: Run) -> None:
+    """The baseline gets Django's own schema editor, which copies the table."""
+    count, python = run.scaled(1_000_000), application.django_python()
+    row = run.add(Row(f"Django's `AddField` with `db_default`, {count:,} rows", "CPU ms"))
+    source = run.directory / "django.sqlite"
+    Shell(source).value("CREATE TABLE site_item(id integer NOT NULL PRIMARY KEY AUTOINCREMENT, k integer NOT NULL, body text NOT NULL)",
+                        series(count) + "INSERT INTO site_item SELECT i, i * 2654435761 % 4294967291, 'item ' || i FROM n",
+                        "CREATE INDEX site_item_k ON site_item(k)")
+    for system in interleave([system for system in run.binaries if system != RQLITE], run.long_rounds):
+        with run.scratch() as scratch:
+            node = run.node(system, scratch)
+            big.send(node, "/boot", source)
+            node.settle()
+            before = node.cpu()
+            output(python, application.SOURCE / "django_add_field.py", application.dsn(node), "copy" if system == BASELINE else "driver",
+                   env=os.environ | {"PYTHONPATH": f"{ROOT}/clients/python"})
+            node.settle()
+            row.record(system, 1000 * (node.cpu() - before))
+            verify(f"the new column in {system}", node.value("SELECT sum(added) FROM site_item"), 7 * count)
+    source.unlink()
+
+
+def steady_on_disk(run: Run) -> None:
+    """As --mode steady, on one node. At full scale, each round holds two snapshots."""
+    megabytes = run.scaled(1000)
+    row, rows = run.add(Row(f"p99 of a steady load on {megabytes:,} MB", "ms", POSTGRES)), megabytes * steady.ROWS_PER_MB
+    opts = argparse.Namespace(rate=1000, seconds=max(1, run.scaled(12)), cold=False, busy_disk=False)
+    with tempfile.TemporaryDirectory(dir=run.directory) as directory:
+        os.chmod(directory, 0o711)  # PostgreSQL may run as another user
+        file = Path(directory, "filled.sqlite")
+        steady.make_file(file, rows)
+        with steady.started(["disk", "postgres"], 1, rows, file, opts) as started:
+            systems = dict(zip((ON_DISK, POSTGRES), started, strict=True))
+            for name in interleave(systems, run.rounds):
+                steady.measure(systems[name], rows, len(systems[name].rounds), opts)
+                row.record(name, systems[name].rounds[-1]["p99"])
+            for name, system in systems.items():
+                verify(f"updates in {name}", system.server.value("SELECT sum(n) FROM t"), system.updates)
+
+
+WORKLOADS = {"avoidable-rereads": rereads, "avoidable-small-writes": small_writes, "avoidable-distant-reads": distant_reads,
+             "avoidable-transaction": lone_transaction, "avoidable-shell": shell_script, "avoidable-add-field": add_field,
+             "avoidable-steady": steady_on_disk}
