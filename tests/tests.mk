@@ -87,7 +87,7 @@ $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
 MUTANT_SRC := tests/sim/mutants.c core/cluster/router/forward.c core/db/sql/gate.c core/db/sql/verdict_table.c $(wildcard core/raft/consensus/*.c) core/fsm/apply/applier.c core/fsm/apply/once.c core/db/engine/exec_replay.c core/db/engine/step.c core/node/repair/heal.c core/node/duties/verdicts.c core/node/duties/placement.c core/node/runtime/ports.c core/node/snapshotter/snapshot_take.c core/node/startup/identity.c core/node/standing/removals.c $(addprefix core/node/replica/,walworker.c member.c holder.c) $(addprefix core/node/serve/,leased.c members.c transact.c)
-MUTANT_SRC += core/cluster/router/callers.c core/node/duties/handover.c
+MUTANT_SRC += core/cluster/router/callers.c core/fsm/transaction/refresh.c core/node/duties/handover.c
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)

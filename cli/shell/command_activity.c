@@ -68,11 +68,12 @@ static void activity_describe_state(json_t *item)
 {
     const char *state = json_string_value(json_object_get(item, "state"));
     const char *cause = json_string_value(json_object_get(item, "waiting_for"));
+    const char *blocker = json_string_value(json_object_get(item, "blocked_by"));
 
     json_object_set_new(
         item, "state",
-        json_sprintf("%s%s%s%s%s", state ? state : "", cause ? " for " : "",
-                     cause ? cause : "",
+        json_sprintf("%s%s%s%s%s%s%s", state ? state : "", cause ? " for " : "",
+                     cause ? cause : "", blocker ? " of " : "", blocker ? blocker : "",
                      json_object_get(item, "lease") ? ", holds lease" : "",
                      json_object_get(item, "cancelled") ? ", cancelling" : ""));
 }

@@ -742,7 +742,7 @@ components:
     busy_timeout:
       name: busy_timeout
       in: query
-      description: Longest wait of BEGIN IMMEDIATE for the write lease.
+      description: Longest wait of a transaction for the write lease or for row locks.
       schema: {$ref: '#/components/schemas/Duration'}
     compress:
       name: compress
@@ -1079,7 +1079,8 @@ components:
         elapsed: {type: number}
         node: {type: string}
         state: {enum: [running, waiting, active, idle]}
-        waiting_for: {enum: [reader, lease, log, leader]}
+        waiting_for: {enum: [reader, lease, lock, log, leader]}
+        blocked_by: {type: string}
         transaction: {type: string}
         lease: {type: boolean}
         cancelled: {type: boolean}

@@ -78,7 +78,7 @@ function bareName(name) {
 /* The statements that the console does something about itself, each with all that it may consist of. */
 const SQL_NAME = /([a-z_\x80-\uffff][\w$\x80-\uffff]*|(?:'[^']*')+|(?:"[^"]*")+|(?:`[^`]*`)+|\[[^\]]*\])/.source;
 const CONTROLS = Object.entries({
-  begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| CONCURRENT)?(?: TRANSACTION)?',
+  begin: 'BEGIN(?: DEFERRED| IMMEDIATE| EXCLUSIVE| CONCURRENT| LOCKING)?(?: TRANSACTION)?',
   commit: '(?:COMMIT|END)(?: TRANSACTION)?',
   rollback: 'ROLLBACK(?: TRANSACTION)?',
   rollbackTo: 'ROLLBACK(?: TRANSACTION)? TO(?: SAVEPOINT)? ' + SQL_NAME,

@@ -18,7 +18,8 @@ enum {
     WAITING_FOR,
     TRANSACTION,
     LEASE,
-    CANCELLED
+    CANCELLED,
+    BLOCKED_BY
 };
 
 static void grpc_put_activity(struct buf *out, const Rqlite__ActivityReply *list)
@@ -38,6 +39,7 @@ static void grpc_put_activity(struct buf *out, const Rqlite__ActivityReply *list
         grpc_put_string(out, TRANSACTION, item->transaction);
         grpc_put_number(out, LEASE, item->lease != 0);
         grpc_put_number(out, CANCELLED, item->cancelled != 0);
+        grpc_put_string(out, BLOCKED_BY, item->blocked_by);
         grpc_field_close(out, field);
     }
     for (size_t i = 0; i < list->n_warnings; i++)

@@ -37,6 +37,7 @@ static void activity_put_item(struct json *j, const Rqlite__ActivityItem *item)
     activity_put_text(j, "state", item->state);
     if (*item->waiting_for) activity_put_text(j, "waiting_for", item->waiting_for);
     if (*item->transaction) activity_put_text(j, "transaction", item->transaction);
+    if (*item->blocked_by) activity_put_text(j, "blocked_by", item->blocked_by);
     activity_put_flag(j, "lease", item->lease);
     activity_put_flag(j, "cancelled", item->cancelled);
     json_close(j, '}');

@@ -59,7 +59,7 @@ class Transactor(threading.Thread):
         super().__init__(daemon=True, name=name)
         self.work, self.kind = work, kind
         self.rand = random.Random("%d %s" % (SEED, name))
-        self.tx, self.n, self.node, self.wrong = "new", 0, None, None
+        self.tx, self.n, self.node, self.wrong, self.begin = "new", 0, None, None, None
         self.counts = collections.Counter()
 
     def run(self):
@@ -67,8 +67,9 @@ class Transactor(threading.Thread):
             while not self.work.over.wait(0.01 * self.rand.random()):
                 self.tx, self.n = "new", self.n + 1
                 try:
-                    if self.work.leases and self.rand.random() < 0.6:
-                        self.take_lease()
+                    self.begin = self.rand.choice(self.work.begins)
+                    if self.begin:
+                        self.open()
                     getattr(self, self.kind)("%s-%d" % (self.name, self.n))
                     self.counts[self.kind] += 1
                 except Ended as e:
@@ -76,9 +77,11 @@ class Transactor(threading.Thread):
         except Exception as e:  # pylint: disable=broad-except
             self.wrong = e
 
-    def take_lease(self):
-        """Some holders die, and some return after the lease has expired."""
-        self.ask("BEGIN IMMEDIATE")
+    def open(self):
+        """Some holders die, and some return after the lease or their locks have expired."""
+        self.ask(self.begin)
+        if self.begin == "BEGIN LOCKING" and self.rand.random() < 0.3:
+            self.ask("SELECT v FROM lists1 WHERE k = %d /* FOR UPDATE */" % (len(self.work.history) // 25))
         luck = self.rand.random()
         if luck < 0.02:
             raise Ended("died")
@@ -183,9 +186,10 @@ class Work:
     """Transactors on a cluster."""
     KINDS = ["lists"] * 4 + ["transfer"] * 2 + ["audit"] + ["doctor"] * 2
 
-    def __init__(self, cluster, leases=False):
+    def __init__(self, cluster, begins=(None,)):
+        """Each transaction starts with one of begins, or None."""
         print("SEED=%d" % SEED)  # shown when the test fails
-        self.cluster, self.leases = cluster, leases
+        self.cluster, self.begins = cluster, begins
         self.over, self.abandoned = threading.Event(), threading.Event()
         self.history, self.transfers = [], []
         self.commits = []  # (name, statements, answer)

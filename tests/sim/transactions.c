@@ -16,6 +16,9 @@
  * In some runs most transactions take the write lease, and some holders pause or die.  One that
  * still holds the lease when its COMMIT is proposed must not conflict.
  *
+ * In some runs most or all take row locks, and wait, deadlock and move to newer snapshots. If all
+ * do, none may find at COMMIT that its results have changed.
+ *
  * In some runs a few set heartbeat, so that the notice of replays comes and goes.
  */
 #include <stdlib.h>
@@ -31,7 +34,7 @@
 enum {
     CELLS = 6,
     AT_ONCE = 4,
-    AT_ONCE_WITH_LEASES = 12, /* so that a queue forms */
+    AT_ONCE_WITH_QUEUES = 12, /* so that a queue forms */
     TRIES = 30,
     FIRST_HEARTBEAT_SEED = 2000000, /* the witnesses of mutants are below it */
     AGAIN_US = 250 * MS,
@@ -48,6 +51,7 @@ struct tx {
     enum step step;        /* whose answer it waits for; STEPS: none's */
     int tries;
     bool immediate, leased; /* requests the write lease; held it until its COMMIT */
+    bool locking;
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
     int n_read;
@@ -85,6 +89,16 @@ static uint64_t below(struct sim *w, uint64_t n)
 static bool probes(const struct tx *t, int read)
 {
     return read == STEP_SECOND && t->id % 3 == 0;
+}
+
+static bool some_lock(const struct sim *w)
+{
+    return w->seed % 20 == 12 || w->seed % 20 == 14;
+}
+
+static bool all_lock(const struct sim *w)
+{
+    return !w->story && w->seed % 40 == 14;
 }
 
 void transactions_init(struct sim *w)
@@ -148,6 +162,8 @@ static void commit_answered(struct sim *w, const struct call *c)
     if (t->leased && code == ERR_ABORTED &&
         strstr(c->q.base.why.text, "transaction conflict"))
         sim_violated(w, "transaction %" PRIu64 " conflicts under the write lease", t->id);
+    if (all_lock(w) && strstr(c->q.base.why.text, "others have changed what it was told"))
+        sim_violated(w, "transaction %" PRIu64 " conflicts under row locks", t->id);
     if (code != ERR_OK && code != ERR_ABORTED) return;
     t->committed |= code == ERR_OK;
     t->aborted |= code == ERR_ABORTED;
@@ -250,11 +266,16 @@ static void call_fill(struct call *c)
         c->query.conn_settings = conn_settings_with(
             CONN_SETTINGS_NEW, heeds_case ? CONN_CASE_SENSITIVE_LIKE : CONN_FOREIGN_KEYS,
             1);
-    if (t->immediate && c->step == STEP_OPEN) {
+    if (t->locking || (t->immediate && c->step == STEP_OPEN))
         c->query.busy_timeout_ns = t->id % 2 ? 0 : (int64_t)AGAIN_US * 1000 / 2;
-        call_add(c, arena_strdup(a, "BEGIN IMMEDIATE"));
-    }
-    if (c->step != STEP_COMMIT) call_add(c, read_sql(a, t, c->step));
+    if ((t->immediate || t->locking) && c->step == STEP_OPEN)
+        call_add(c, arena_strdup(a, t->locking ? "BEGIN LOCKING" : "BEGIN IMMEDIATE"));
+    /* The hint is on neither read, on one or on both. */
+    bool for_update = t->locking && (t->id / 2 >> c->step & 1);
+
+    if (c->step != STEP_COMMIT)
+        call_add(c, arena_printf(a, "%s%s", read_sql(a, t, c->step),
+                                 for_update ? " /* FOR UPDATE */" : ""));
     if (t->writes >= 0 && c->step == t->writes_with) {
         call_add(c, arena_printf(a,
                                  "REPLACE INTO cells%d VALUES(%d, %" PRIu64
@@ -338,7 +359,8 @@ static void insist(struct sim *w, struct event *e)
 
 static void go_to(struct sim *w, struct tx *t, enum step step)
 {
-    bool silent = t->immediate && step > STEP_OPEN && step < STEPS && below(w, 12) == 0;
+    bool silent = (t->immediate || t->locking) && step > STEP_OPEN && step < STEPS &&
+                  below(w, 12) == 0;
 
     w->stats.tx_silent += silent;
     if (silent && below(w, 2)) step = STEPS; /* the client dies */
@@ -380,14 +402,16 @@ bool transactions_send(struct host *h, size_t id, size_t request)
 void transactions_chaos(struct sim *w)
 {
     if (!w->c.transactions || !w->set_up) return;
-    if (w->open_txs == (w->c.leases ? AT_ONCE_WITH_LEASES : AT_ONCE)) return;
+    if (w->open_txs == (w->c.leases || some_lock(w) ? AT_ONCE_WITH_QUEUES : AT_ONCE))
+        return;
     struct tx *t = add(w);
 
     t->reads[0] = (int)below(w, CELLS);
     t->reads[1] = (int)below(w, CELLS);
     t->writes = below(w, 5) ? (int)below(w, CELLS) : -1;
     t->writes_with = below(w, 2) ? STEP_SECOND : STEP_COMMIT;
-    t->immediate = w->c.leases && below(w, 4);
+    t->locking = all_lock(w) || (some_lock(w) && below(w, 3));
+    t->immediate = !t->locking && w->c.leases && below(w, 4);
     go_to(w, t, STEP_OPEN);
 }
 

@@ -460,7 +460,7 @@ class ActivityResponse(_message.Message):
     def __init__(self, activity: _Optional[_Iterable[_Union[ActivityItem, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ActivityItem(_message.Message):
-    __slots__ = ("id", "kind", "user", "sql", "elapsed_ms", "node", "state", "waiting_for", "transaction", "lease", "cancelled")
+    __slots__ = ("id", "kind", "user", "sql", "elapsed_ms", "node", "state", "waiting_for", "transaction", "lease", "cancelled", "blocked_by")
     ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
@@ -472,6 +472,7 @@ class ActivityItem(_message.Message):
     TRANSACTION_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_BY_FIELD_NUMBER: _ClassVar[int]
     id: str
     kind: str
     user: str
@@ -483,7 +484,8 @@ class ActivityItem(_message.Message):
     transaction: str
     lease: bool
     cancelled: bool
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., user: _Optional[str] = ..., sql: _Optional[str] = ..., elapsed_ms: _Optional[int] = ..., node: _Optional[str] = ..., state: _Optional[str] = ..., waiting_for: _Optional[str] = ..., transaction: _Optional[str] = ..., lease: bool = ..., cancelled: bool = ...) -> None: ...
+    blocked_by: str
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., user: _Optional[str] = ..., sql: _Optional[str] = ..., elapsed_ms: _Optional[int] = ..., node: _Optional[str] = ..., state: _Optional[str] = ..., waiting_for: _Optional[str] = ..., transaction: _Optional[str] = ..., lease: bool = ..., cancelled: bool = ..., blocked_by: _Optional[str] = ...) -> None: ...
 
 class CancelRequest(_message.Message):
     __slots__ = ("id", "tag", "serial")

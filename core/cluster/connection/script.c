@@ -30,9 +30,11 @@ static const char *script_start(const char *gap, const char *statement, bool is_
     if (is_first && strncmp(gap, "/*+", 3) == 0) return gap; /* such as +commit [sql] */
     if (gap == statement) return statement;
     gap += strspn(gap, "; \t\r\n\f");
-    bool uncounted = gap < statement && strncmp(gap, STATS_SKIP, strlen(STATS_SKIP)) == 0;
+    bool matters =
+        gap < statement && (strncmp(gap, STATS_SKIP, strlen(STATS_SKIP)) == 0 ||
+                            sql_lock_hint(gap, statement));
 
-    return uncounted && !memchr(gap, ';', (size_t)(statement - gap)) ? gap : statement;
+    return matters && !memchr(gap, ';', (size_t)(statement - gap)) ? gap : statement;
 }
 
 /* At least one piece, unless the arena fails. */

@@ -10,7 +10,9 @@
 #include "core/base/wire.h"
 #include "core/fsm/request/request.h"
 
-enum { FORMAT = 1, CHECKSUM_BYTES = 8, FIELDS_MAX = 1 << 16, USUAL_BYTES = 256 };
+/* A node without row locks must refuse a state with which it would begin their transaction. */
+enum { FORMAT = 1, FORMAT_LOCKING = 2 };
+enum { CHECKSUM_BYTES = 8, FIELDS_MAX = 1 << 16, USUAL_BYTES = 256 };
 
 static uint64_t state_checksum(const void *data, size_t len, const char *user)
 {
@@ -37,7 +39,7 @@ enum err state_decode(Rqlite__ConnectionState *out, ProtobufCBinaryData bytes,
     if (bytes.len > 0) {
         enum err e = ERR_INVALID;
 
-        if (len > 0 && bytes.data[0] == FORMAT &&
+        if (len > 0 && (bytes.data[0] == FORMAT || bytes.data[0] == FORMAT_LOCKING) &&
             get_le64(bytes.data + len) == state_checksum(bytes.data, len, user))
             e = len <= USUAL_BYTES
                     ? pb_unpack_request(&s, type, arena, bytes.data + 1, len - 1, why)
@@ -64,7 +66,7 @@ static uint8_t *state_put(uint8_t *to, unsigned field, uint64_t value)
 static uint8_t *state_move_usual(uint8_t *to, Rqlite__ConnectionState *s)
 {
     enum { SETTINGS = 1, BUSY_TIMEOUT, ROWID, CHANGES, TOTAL_CHANGES, INDEX };
-    enum { PHASE = 10, TOKEN, CONCURRENT, WROTE, TABLES_READ = 23 };
+    enum { PHASE = 10, TOKEN, CONCURRENT, WROTE, TABLES_READ = 23, LOCKING = 27 };
 
     to = state_put(to, SETTINGS, s->settings);
     to = state_put(to, BUSY_TIMEOUT, wire_zigzag(s->busy_timeout_ms));
@@ -81,9 +83,11 @@ static uint8_t *state_move_usual(uint8_t *to, Rqlite__ConnectionState *s)
         to = wire_put_varint(to, TABLES_READ << 3 | WIRE_FIXED64) + 8;
         put_le64(to - 8, s->tables_read);
     }
+    if (s->locking)
+        to = wire_put_varint(wire_put_varint(to, LOCKING << 3 | WIRE_VARINT), 1);
     s->settings = s->index = s->tables_read = 0;
     s->rowid = s->changes = s->total_changes = 0;
-    s->busy_timeout_ms = s->concurrent = s->wrote = 0;
+    s->busy_timeout_ms = s->concurrent = s->locking = s->wrote = 0;
     s->phase = PHASE_AUTOCOMMIT;
     s->token = (char *)protobuf_c_empty_string;
     return to;
@@ -106,7 +110,7 @@ ProtobufCBinaryData state_encode(const Rqlite__ConnectionState *s, const char *u
         if (!data) return (ProtobufCBinaryData){0};
         rqlite__connection_state__pack(s, data + 1);
     }
-    data[0] = FORMAT;
+    data[0] = s->locking && s->phase == PHASE_PENDING ? FORMAT_LOCKING : FORMAT;
     put_le64(data + len, state_checksum(data, len, user));
     return (ProtobufCBinaryData){len + CHECKSUM_BYTES, data};
 }

@@ -152,6 +152,7 @@ static const char *activity_wait_of(enum request_stage stage)
     case STAGE_FORWARDED: return "leader";
     case STAGE_AWAITS_READER: return "reader";
     case STAGE_AWAITS_LEASE: return "lease";
+    case STAGE_AWAITS_LOCK: return "lock";
     default: return "";
     }
 }
@@ -196,6 +197,11 @@ static void activity_list_transaction(void *arg, const struct transaction_view *
     item.elapsed_ms = t->elapsed_ms;
     item.state = (char *)(t->active ? "active" : "idle");
     item.lease = t->lease;
+    if (t->blocked_by) {
+        item.state = (char *)"waiting";
+        item.waiting_for = (char *)activity_wait_of(STAGE_AWAITS_LOCK);
+        item.blocked_by = activity_format_id(c->arena, t->blocked_by);
+    }
     activity_add(c, &item);
 }
 

@@ -941,6 +941,7 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_LOAD] = {.on_call = transfer_on_load},
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
     [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
+    [NET_DATABASE_BEGIN_LOCKING] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_CHANGES] = {.on_call = changes_on_call, .late = true},
     [NET_DATABASE_ACTIVITY] = {.on_call = activity_on_call, .late = true},
     [NET_DATABASE_CALLERS] = {.on_call = callers_on_call, .late = true},

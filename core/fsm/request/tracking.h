@@ -15,6 +15,7 @@ enum request_stage {
     STAGE_AWAITS_READER,
     STAGE_ON_READER,
     STAGE_AWAITS_LEASE,
+    STAGE_AWAITS_LOCK,
     STAGE_WRITING, /* waits for a quorum, or for other entries */
     STAGE_APPLYING
 };

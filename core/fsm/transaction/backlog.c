@@ -107,6 +107,7 @@ struct request *backlog_expired(struct transactions *ts,
 void transactions_close(struct transactions *ts)
 {
     if (!ts) return;
+    if (ts->locks) row_locks_close(ts->locks);
     pthread_mutex_lock(&ts->lock);
     struct request *r = ts->backlog.first;
     ts->backlog = (struct backlog){.closed = true};

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* Lists and cancels open transactions. The lease's lock is taken inside the table's. */
+/* Lists and cancels open transactions. Other modules' mutexes are taken inside the table's. */
 #include <string.h>
 #include <sys/param.h>
 
@@ -21,13 +21,14 @@ void transactions_visit(struct transactions *ts, const char *user,
         const struct transaction *t = LIST_ITEM(l, struct transaction, link);
 
         if (!transactions_is_visible(t, user)) continue;
-        visit(arg,
-              &(struct transaction_view){.id = t->activity_id,
-                                         .user = t->user,
-                                         .sql = t->busy ? "" : t->last_sql,
-                                         .elapsed_ms = now_ms - t->begun_ms,
-                                         .active = t->busy,
-                                         .lease = lease_is_held_by(ts->o.lease, t->id)});
+        visit(arg, &(struct transaction_view){
+                       .id = t->activity_id,
+                       .user = t->user,
+                       .sql = t->busy ? "" : t->last_sql,
+                       .elapsed_ms = now_ms - t->begun_ms,
+                       .blocked_by = row_locks_blocker(ts->locks, t->activity_id),
+                       .active = t->busy,
+                       .lease = lease_is_held_by(ts->o.lease, t->id)});
     }
     pthread_mutex_unlock(&ts->lock);
 }
@@ -68,6 +69,7 @@ bool transactions_cancel(struct transactions *ts, const char *user, uint64_t id)
         t->cancelled = true;
         if (t->running) atomic_store(&t->running->interrupted, true);
         lease_release(ts->o.lease, t->id);
+        row_locks_cancel(ts->locks, id);
     }
     pthread_mutex_unlock(&ts->lock);
     return found;

@@ -47,6 +47,25 @@ void record_clear(struct record *record)
     *record = (struct record){0};
 }
 
+struct record_mark record_mark(const struct record *record)
+{
+    return (struct record_mark){record->fields.len, record->steps.bytes.len,
+                                record->steps.n, record->n_templates,
+                                record->steps.previous};
+}
+
+void record_truncate(struct record *record, const struct record_mark *mark)
+{
+    /* The dropped templates may have replaced older ones in the ring. */
+    for (size_t i = mark->n_templates; i < record->n_templates; i++)
+        record->recent[i % RECORD_TEMPLATES].len = 0;
+    buf_truncate(&record->fields, mark->fields_len);
+    buf_truncate(&record->steps.bytes, mark->steps_len);
+    record->steps.n = mark->n_steps;
+    record->steps.previous = mark->previous;
+    record->n_templates = mark->n_templates;
+}
+
 bool record_lacks_memory(const struct record *record)
 {
     return buf_error(&record->fields) || buf_error(&record->steps.bytes) ||

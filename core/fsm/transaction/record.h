@@ -23,6 +23,15 @@ struct record { /* all zeros: empty */
     } * recent; /* owned; a ring of RECORD_TEMPLATES */
 };
 
+struct record_mark {
+    size_t fields_len, steps_len, n_steps, n_templates;
+    struct step_previous previous;
+};
+
+/* Of a record that packs: remember its end, and drop the steps that were added since. */
+struct record_mark record_mark(const struct record *record);
+void record_truncate(struct record *record, const struct record_mark *mark);
+
 /* Returns how many bytes count towards the limit of the transaction. */
 uint64_t record_add(struct record *record, const struct db_stmt *s,
                     const struct db_step *step);

@@ -91,6 +91,7 @@ void table_end(struct transaction *t, enum tx_state state)
     record_clear(&t->record);
     if (state == TX_SENT) return;
     ids_fini(&t->ids, false);
+    if (t->locking) locking_end(t, 0);
     temp_end(t, false);
 }
 
@@ -165,6 +166,7 @@ void table_give(struct transaction *t)
 {
     struct transactions *ts = t->all;
 
+    if (t->locking) locking_leave(t);
     if (t->leased && t->db)
         lease_leave(ts->o.lease, t->id, ts->o.now_ms(ts->o.host));
     else if (t->leased)
@@ -438,7 +440,10 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     ts->privates = private_all_new(o->db, ts->o.max_memory);
     temp_store_init(&ts->temps, ts->privates, ts->o.max_memory / 4);
     ts->kept = kept_views_new(o->db);
-    return ts->privates && ts->kept ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
+    ts->locks = row_locks_new(&ts->o, ts->privates);
+    return ts->privates && ts->kept && ts->locks
+               ? ERR_OK
+               : why_set(why, ERR_NOMEM, "out of memory");
 }
 
 void transactions_free(struct transactions *ts)
@@ -447,6 +452,7 @@ void transactions_free(struct transactions *ts)
     while (!list_empty(&ts->open)) table_forget(table_at(ts->open.next));
     while (!list_empty(&ts->over)) table_forget(table_at(ts->over.next));
     while (!list_empty(&ts->cancelled)) table_forget(table_at(ts->cancelled.next));
+    row_locks_free(ts->locks);
     temp_store_fini(&ts->temps);
     kept_views_free(ts->kept);
     private_all_free(ts->privates);
@@ -460,6 +466,11 @@ bool transactions_keep_memory(const struct transactions *ts)
 {
     return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0 ||
            kept_views_count(ts->kept) > 0;
+}
+
+uint64_t transactions_tick(struct transactions *ts, bool leads, uint64_t now_ms)
+{
+    return row_locks_tick(ts->locks, leads, now_ms);
 }
 
 void transactions_status(struct transactions *ts, struct doc *store)
@@ -480,4 +491,5 @@ void transactions_status(struct transactions *ts, struct doc *store)
     for (size_t i = 0; i < TX_COUNTS; i++)
         doc_add_uint(d, names[i], atomic_load(&ts->counts[i]));
     lease_status(ts->o.lease, store);
+    row_locks_status(ts->locks, store);
 }

@@ -17,6 +17,7 @@ static const uint8_t database_streams[NET_DATABASE_METHODS] = {
     [NET_DATABASE_TRANSACT] = NET_STREAM_OUT,
     [NET_DATABASE_CHANGES] = NET_STREAM_OUT,
     [NET_DATABASE_RUN] = NET_STREAM_OUT,
+    [NET_DATABASE_BEGIN_LOCKING] = NET_STREAM_OUT,
 };
 static const uint8_t cluster_streams[NET_CLUSTER_METHODS] = {0};
 

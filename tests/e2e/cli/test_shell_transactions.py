@@ -42,6 +42,16 @@ def test_it_sees_its_own_changes_and_nobody_else_does_before_commit(table, termi
         assert table.count() == count
 
 
+def test_begin_locking_is_held_by_the_server_or_refused(table, terminal):
+    t = ready(terminal(table))
+    say(t, "BEGIN LOCKING;", OPEN)
+    say(t, "DELETE FROM t WHERE a>1;", OPEN, "2 rows affected")
+    say(t, "COMMIT;", NONE)
+    piped = shell(*table.address, stdin="BEGIN LOCKING;\nDELETE FROM t;\nCOMMIT;\n")
+    assert piped.returncode != 0 and "takes no row locks" in piped.stderr
+    assert table.count() == 1
+
+
 def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
     t = ready(terminal(table))
     say(t, "BEGIN IMMEDIATE;", OPEN)

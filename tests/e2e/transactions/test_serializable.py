@@ -52,23 +52,25 @@ def kill_all(cluster, leader):
 
 FAULTS = [kill_leader, cut_off_leader, deafen_leader, break_connections]
 SLOW_FAULTS = [pause_leader, cut_off_follower, kill_all]
+BEGINS = {"optimistic": [None], "leases": [None] * 2 + ["BEGIN IMMEDIATE"] * 3, "locks": ["BEGIN LOCKING"],
+          "mixed": [None, "BEGIN IMMEDIATE", "BEGIN CONCURRENT"] + ["BEGIN LOCKING"] * 3}
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.soak)],
                          ids=["memory", "disk"])
-@pytest.mark.parametrize("leases", [False, True], ids=["optimistic", "leases"])
-def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags, leases):
+@pytest.mark.parametrize("kinds", ["optimistic", "leases", *(pytest.param(kinds, marks=pytest.mark.soak) for kinds in ("locks", "mixed"))])
+def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags, kinds):
     # Those whose first answer was lost stay open, and must not take all places in a long run.
     cluster = make_cluster(*SNAPSHOTS, "-tx-idle-timeout", "20s", *flags)
-    with contextlib.closing(Work(cluster, leases)) as work:
+    with contextlib.closing(Work(cluster, BEGINS[kinds])) as work:
         for fault in random.Random(SEED).choices(FAULTS + SLOW_FAULTS, k=ROUNDS) or FAULTS:
             work.wait_progress()
             fault(cluster, cluster.wait_leader())
             work.wait_progress()
             cluster.mend()
         wait_until(lambda: all(work.count(what) for what in ("conflict", "lost", "COMMIT again")), "all that may go wrong")
-        wait_until(lambda: not leases or work.count("died") and work.count("paused"), "silent lease holders")
+        wait_until(lambda: kinds == "optimistic" or work.count("died") and work.count("paused"), "silent holders")
         work.finish()
 
 

@@ -66,7 +66,7 @@ static void footprint_mark_operands(const Op *op, u8 *read, u8 *assigned)
 }
 
 /* The new record of an UPDATE that has no triggers and keeps the rowid; otherwise NULL. */
-static const Op *footprint_find_update(const Vdbe *v, int *cursor)
+static const Op *footprint_find_update(const Vdbe *v, const Op **insert)
 {
     const Op *record = NULL, *latest = NULL;
 
@@ -80,7 +80,7 @@ static const Op *footprint_find_update(const Vdbe *v, int *cursor)
         if (op->opcode != OP_Insert || !(op->p5 & OPFLAG_ISUPDATE)) continue;
         if (record || !latest || latest->p3 != op->p2) return NULL;
         record = latest;
-        *cursor = op->p1;
+        *insert = op;
     }
     return record && record->p2 < FOOTPRINT_SHARED_BIT ? record : NULL;
 }
@@ -89,8 +89,8 @@ static const Op *footprint_find_update(const Vdbe *v, int *cursor)
 static void footprint_analyze(struct footprint *f, const Vdbe *v)
 {
     u8 read[FOOTPRINT_REGISTERS], assigned[FOOTPRINT_REGISTERS];
-    int cursor = 0;
-    const Op *end = v->aOp + v->nOp, *record = footprint_find_update(v, &cursor);
+    const Op *end = v->aOp + v->nOp, *insert = NULL;
+    const Op *record = footprint_find_update(v, &insert);
     u64 copied = 0;
 
     f->analyzed = true;
@@ -104,7 +104,7 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
     for (const Op *op = v->aOp; op < end; op++) {
         if (op->opcode != OP_Column) continue;
         if (record) {
-            bool own = op->p1 == cursor && op->p2 < record->p2;
+            bool own = op->p1 == insert->p1 && op->p2 < record->p2;
             bool stored = op->p3 >= record->p1 && op->p3 < record->p1 + record->p2;
             bool copies = own && op->p3 == record->p1 + op->p2;
 
@@ -120,6 +120,10 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
     for (int i = 0; record && i < record->p2; i++)
         if (!(copied & footprint_bit(i)) || assigned[record->p1 + i])
             f->changed |= footprint_bit(i);
+    /* The record has a NULL in place of the rowid's alias. */
+    if (record && insert->p4type == P4_TABLE && insert->p4.pTab->iPKey >= 0)
+        f->changed &= ~footprint_bit(
+            sqlite3TableColumnToStorage(insert->p4.pTab, insert->p4.pTab->iPKey));
 }
 
 static bool footprint_knows_columns(struct footprint *f, const Vdbe *v)
