@@ -99,11 +99,15 @@ print("rest:", [pk for pk, _ in rows] == list(range(2, 4001)))
     node.kill()
 
 
-def test_host_and_port_name_the_cluster(django, production, node):
+def test_host_and_port_name_the_cluster(django, production):
     program = "from shop.models import Order; print('found', Order.objects.values_list('pk').get())"
     for entry in ({"NAME": "", "HOST": f"127.0.0.1:{free_ports(1)[0]}, localhost", "PORT": production.http},
-                  {"HOST": f"127.0.0.1:{production.http}"}):
+                  {"HOST": f"127.0.0.1:{production.http}%2Clocalhost:{production.http}"}):
         assert "found (7,)" in manage(django, {"default": entry}, "shell", "-c", program)
+
+
+@pytest.mark.soak
+def test_tests_avoid_the_cluster_of_host_and_port(django, production, node):
     for test_node, status, message in (node.start(), 0, "\nOK\n"), (production, 1, "the same cluster"):
         databases = {"default": {"HOST": "127.0.0.1", "PORT": str(production.http), "TEST": {"NAME": url(test_node)}}}
         assert message in manage(django, databases, "test", "shop.checks", "--noinput", status=status)

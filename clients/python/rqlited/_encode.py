@@ -51,6 +51,8 @@ _INTEGER = _varint(pb.Value.INTEGER_FIELD_NUMBER << 3)
 _REAL = _varint(pb.Value.REAL_FIELD_NUMBER << 3 | 1)
 _TEXT = _varint(pb.Value.TEXT_FIELD_NUMBER << 3 | 2)
 _BLOB = _varint(pb.Value.BLOB_FIELD_NUMBER << 3 | 2)
+_CALLS = _varint(pb.RunRequest.CALLS_FIELD_NUMBER << 3 | 2)
+_INVOCATION = _varint(pb.Call.INVOCATION_FIELD_NUMBER << 3 | 2)
 
 
 def _field(tag: bytes, content: bytes) -> bytes:
@@ -79,6 +81,11 @@ def statement(sql: str, encoded_parameters: bytes = b"") -> bytes:
 
 
 cached_statement = lru_cache(maxsize=16)(statement)
+
+
+def call(invocation: bytes, outcome: bytes) -> bytes:
+    """`outcome` is an encoded Call with only its result or its error."""
+    return _field(_CALLS, _field(_INVOCATION, invocation) + outcome)
 
 
 def parameters(values: Sequence[Any]) -> bytes:

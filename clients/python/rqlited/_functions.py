@@ -7,7 +7,7 @@ import sqlite3
 import time
 from typing import Any, Callable, NamedTuple
 
-from . import _encode, _sql, _values, errors
+from . import _encode, _sql, errors
 from . import database_pb2 as pb
 from ._remote import Remote
 from ._reply import MissingCalls, Reply
@@ -27,26 +27,36 @@ class _Function(NamedTuple):
     deterministic: bool
 
 
-def _value(result: Any) -> pb.Value:
+def _outcome(result: Any) -> bytes:
+    call = pb.Call()
     if result is None or (isinstance(result, float) and result != result):
-        return pb.Value()
-    if isinstance(result, int):
+        call.result.SetInParent()
+    elif isinstance(result, int):
         if not -2**63 <= result < 2**63:
             raise OverflowError
-        return pb.Value(integer=int(result))
-    if isinstance(result, float):
-        return pb.Value(real=result)
-    return pb.Value(text=result) if isinstance(result, str) else pb.Value(blob=bytes(memoryview(result)))
+        call.result.integer = int(result)
+    elif isinstance(result, float):
+        call.result.real = result
+    elif isinstance(result, str):
+        call.result.text = result
+    else:
+        call.result.blob = bytes(memoryview(result))
+    return call.SerializeToString()
 
 
-def _evaluate(function: _Function, invocation: pb.Invocation) -> pb.Call:
+_TRUTHS = _outcome(False), _outcome(True)  # the results of a filter such as REGEXP
+
+
+def _evaluate(function: _Function, values: list[pb.Value]) -> bytes:
     """An exception is only recorded, because the final run may not make this call."""
-    if function.call is None or any(value.HasField("raw_text") for value in invocation.arguments):
-        return pb.Call(error=_FAILED)
+    kinds = [value.WhichOneof("kind") for value in values]
+    if function.call is None or "raw_text" in kinds:
+        return pb.Call(error=_FAILED).SerializeToString()
     try:
-        return pb.Call(result=_value(function.call(*map(_values.decode, invocation.arguments))))
+        result = function.call(*[kind and getattr(value, kind) for value, kind in zip(values, kinds)])
+        return _TRUTHS[result] if isinstance(result, bool) else _outcome(result)
     except Exception as error:
-        return pb.Call(error=_TOO_BIG if isinstance(error, OverflowError) else _FAILED)
+        return pb.Call(error=_TOO_BIG if isinstance(error, OverflowError) else _FAILED).SerializeToString()
 
 
 class Functions:
@@ -87,13 +97,10 @@ class Functions:
             raise errors.sqlite_error(1, f"wrong number of arguments to function {name}()")
         return function
 
-    def _resolve(self, miss: bytes, numbered: bool) -> pb.Call:
+    def _resolve(self, miss: bytes, numbered: bool) -> bytes:
         invocation = pb.Invocation.FromString(miss)
-        if numbered:
-            del invocation.arguments[-1]
-        call = _evaluate(self._find(invocation.function, len(invocation.arguments)), invocation)
-        call.invocation = miss
-        return call
+        values = invocation.arguments[:-1 if numbered else None]
+        return _encode.call(miss, _evaluate(self._find(invocation.function, len(values)), values))
 
     async def run(self, statement: _sql.Statement, request: bytes, commits: bool) -> Reply:
         """Like Remote.run(). Rows are buffered, because only the end of a run shows whether they are valid."""
@@ -107,9 +114,10 @@ class Functions:
         # Arguments that depend on 'now' or random() must be equal in every run.
         table = pb.RunRequest(functions=names + [_NUMBERED] * numbered, time_ns=time.time_ns(),
                               seed=secrets.randbits(63) + 1, random_key=secrets.token_bytes(16))
+        parts = [request, table.SerializeToString()]
         for _ in range(_MAX_RUNS):
             try:
-                return await self._remote.run(request + table.SerializeToString(), commits)
+                return await self._remote.run(b"".join(parts), commits)
             except MissingCalls as missing:
                 misses = missing.args[0]
             except sqlite3.OperationalError as error:
@@ -117,7 +125,7 @@ class Functions:
                     raise errors.sqlite_error(_SQLITE_TOOBIG, _TOO_BIG) from None
                 raise
             for miss in misses:
-                table.calls.append(self._resolve(miss, numbered))
+                parts.append(self._resolve(miss, numbered))
                 if self._remote.interrupted:
                     if statement.verb in _sql.DML:
                         await self._remote.rollback()

@@ -110,10 +110,13 @@ def check_durations():
               F("start") + (F("term") + hour), fixed_moment - F("term"), F("end") - F("start"), F("start") - fixed_moment,
               F("start") + hour - F("end"), F("day") - Value(date.min), F("time") - Value(datetime.max.time()),
               fixed_moment + (F("start") - fixed_moment)]
-    in_client = [F("day") - hour, ExpressionWrapper(F("day") + timedelta(0), models.DateTimeField()) + hour,
+    of_dates = [F("day") + F("term"), F("day") - F("term"), hour + F("day")]
+    in_sql += of_dates
+    in_client = [F("day") - hour - hour, ExpressionWrapper(F("day") + timedelta(0), models.DateTimeField()) + hour,
                  Subquery(Span.objects.filter(pk=OuterRef("pk")).values("start")) + hour]
     for expression in in_sql + in_client:
-        (ours, calls_client), (expected, _) = (raw(alias, expression, inner) for alias in connections)
+        condition = inner & ~Q(day__in=[date.min, date.max]) if expression in of_dates else inner
+        (ours, calls_client), (expected, _) = (raw(alias, expression, condition) for alias in connections)
         assert isinstance(expected, list) and calls_client == (expression not in in_sql), expression
         assert_same(ours, expected, expression)
     for edge, sign in ("0001-01-01", -1), ("9999-12-31", 1):
