@@ -220,7 +220,8 @@ static CollSeq *findCollSeqEntry(sqlite3 *db, const char *name, int make)
 
 FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int n, u8 encoding, u8 make)
 {
-    COST_OF_NAME(name, plain_sqlite3FindFunction(db, name, n, encoding, make));
+    COST_OF_NAME(name, make ? plain_sqlite3FindFunction(db, name, n, encoding, make)
+                            : vector_find_function(db, name, n, encoding));
 }
 
 int sqlite3ShadowTableName(sqlite3 *db, const char *name)

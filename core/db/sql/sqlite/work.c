@@ -802,6 +802,7 @@ void sqlite3CreateIndex(Parse *p, Token *name, Token *more, SrcList *on, ExprLis
     if (!p->nErr && !p->db->init.busy && work_has_all_indexes(p, on))
         sqlite3ErrorMsg(p, "a table may have %d indexes and UNIQUE constraints",
                         DB_INDEXES_MOST);
+    vector_index_prepare(p, name, more, on, list);
     plain_sqlite3CreateIndex(p, name, more, on, list, on_error, start, where, order,
                              may_exist, type);
 }

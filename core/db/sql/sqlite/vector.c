@@ -1,0 +1,253 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * libSQL's vector values and their functions.
+ *
+ * The functions are not registered: they are found only where SQLite has found none. So those
+ * of an extension or an application take precedence, and older entries see no trace of them.
+ */
+
+enum { VECTOR_DIMENSIONS_MAX = 65536, VECTOR_NUMBER_MAX = 400 };
+/* Converting one number takes about as long as copying so many bytes. */
+enum { VECTOR_PARSE_WORK = 128, VECTOR_PRINT_WORK = 256 };
+
+#define VECTOR_INDEX_FUNCTION "libsql_vector_idx"
+#define VECTOR_ONLY_FLOAT32   " is not supported; use vector32() and F32_BLOB"
+
+/* --- values -------------------------------------------------------------------------- */
+
+struct vector_value {
+    struct vector vector;
+    void *owned; /* for sqlite3_free(); NULL if the data is borrowed from a blob */
+    char error[128];
+};
+
+static int vector_fail(struct vector_value *v, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    sqlite3_vsnprintf(sizeof v->error, v->error, format, arguments);
+    va_end(arguments);
+    return SQLITE_ERROR;
+}
+
+static int vector_fail_too_long(struct vector_value *v)
+{
+    return vector_fail(v, "vector: more than %d dimensions", VECTOR_DIMENSIONS_MAX);
+}
+
+/* The last byte of a blob of odd length is libSQL's number for its type. */
+static int vector_read_blob(struct vector_value *v, const u8 *data, int bytes)
+{
+    enum { FLOAT32 = 1 };
+    static const char *const other_types[] = {
+        [2] = "FLOAT64", "FLOAT1BIT", "FLOAT8", "FLOAT16", "FLOATB16"};
+    int type = bytes % 2 ? data[--bytes] : FLOAT32;
+
+    if (type < ArraySize(other_types) && other_types[type])
+        return vector_fail(v, "vector: the type %s" VECTOR_ONLY_FLOAT32,
+                           other_types[type]);
+    if (type != FLOAT32 || bytes % sizeof(float))
+        return vector_fail(v, "vector: a blob must have 4 bytes for each dimension");
+    v->vector = (struct vector){data, bytes / (int)sizeof(float)};
+    return v->vector.dimensions > VECTOR_DIMENSIONS_MAX ? vector_fail_too_long(v)
+                                                        : SQLITE_OK;
+}
+
+static const char *vector_skip_space(const char *text)
+{
+    while (sqlite3Isspace(*text)) text++;
+    return text;
+}
+
+static bool vector_parse_number(const char *text, size_t len, float *out)
+{
+    char terminated[VECTOR_NUMBER_MAX + 1];
+    double number;
+
+    if (len > VECTOR_NUMBER_MAX) return false;
+    memcpy(terminated, text, len);
+    terminated[len] = '\0';
+    if (sqlite3AtoF(terminated, &number) <= 0) return false;
+    *out = (float)number;
+    return true;
+}
+
+static int vector_read_text(struct vector_value *v, const char *text, const char *end)
+{
+    const char *first = vector_skip_space(text), *last = end - 1;
+
+    while (last > first && sqlite3Isspace(*last)) last--;
+    if (*first != '[' || *last != ']')
+        return vector_fail(v, "vector: text must have the form [1,2]");
+    if (vector_skip_space(first + 1) == last) return SQLITE_OK;
+
+    int n = 1;
+
+    for (const char *at = first; at < last; at++) n += *at == ',';
+    if (n > VECTOR_DIMENSIONS_MAX) return vector_fail_too_long(v);
+    work_on((u64)n * VECTOR_PARSE_WORK);
+    float *numbers = v->owned = sqlite3_malloc64(n * sizeof *numbers);
+
+    if (!numbers) return SQLITE_NOMEM;
+    for (int i = 0; i < n; i++) {
+        const char *number = vector_skip_space(first + 1);
+
+        first = number + strcspn(number, ",]");
+        if ((i < n - 1 ? *first != ',' : first != last) ||
+            !vector_parse_number(number, (size_t)(first - number), &numbers[i]))
+            return vector_fail(v, "vector: invalid number at position %d", i);
+    }
+    v->vector = (struct vector){v->owned, n};
+    return SQLITE_OK;
+}
+
+/* SQLITE_ERROR sets v->error. The caller frees v->owned, also after a failure. */
+static int vector_read(struct vector_value *v, sqlite3_value *from)
+{
+    int type = sqlite3_value_type(from);
+
+    v->vector = (struct vector){(const u8 *)"", 0};
+    v->owned = NULL;
+    if (type != SQLITE_BLOB && type != SQLITE_TEXT)
+        return vector_fail(v, "vector: expected a blob or text, but got %s",
+                           type == SQLITE_NULL ? "NULL" : "a number");
+    if (type == SQLITE_BLOB && sqlite3_value_bytes(from) == 0) return SQLITE_OK;
+    const void *data =
+        type == SQLITE_BLOB ? sqlite3_value_blob(from) : sqlite3_value_text(from);
+
+    if (!data) return SQLITE_NOMEM;
+    return type == SQLITE_BLOB ? vector_read_blob(v, data, from->n)
+                               : vector_read_text(v, data, (const char *)data + from->n);
+}
+
+static int vector_require_dimensions(struct vector_value *v, i64 dimensions)
+{
+    if (v->vector.dimensions == dimensions) return SQLITE_OK;
+    return vector_fail(v, "vector: dimensions are different: %d != %lld",
+                       v->vector.dimensions, dimensions);
+}
+
+/* --- functions ----------------------------------------------------------------------- */
+
+/* Frees v, and makes a failure the function's result. */
+static void vector_finish(sqlite3_context *context, struct vector_value *v, int rc)
+{
+    if (rc == SQLITE_NOMEM)
+        sqlite3_result_error_nomem(context);
+    else if (rc != SQLITE_OK)
+        sqlite3_result_error(context, v->error, -1);
+    sqlite3_free(v->owned);
+}
+
+static void vector_to_blob(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    struct vector_value v;
+    int rc = vector_read(&v, argv[0]);
+
+    (void)argc;
+    if (rc == SQLITE_OK)
+        sqlite3_result_blob(context, v.vector.data,
+                            v.vector.dimensions * (int)sizeof(float), SQLITE_TRANSIENT);
+    vector_finish(context, &v, rc);
+}
+
+static void vector_print(sqlite3_context *context, struct vector v)
+{
+    sqlite3 *db = sqlite3_context_db_handle(context);
+    sqlite3_str text;
+
+    work_on((u64)v.dimensions * VECTOR_PRINT_WORK);
+    sqlite3StrAccumInit(&text, db, NULL, 0, db->aLimit[SQLITE_LIMIT_LENGTH]);
+    sqlite3_str_appendchar(&text, 1, '[');
+    for (int i = 0; i < v.dimensions; i++) {
+        float number;
+
+        memcpy(&number, v.data + i * sizeof number, sizeof number);
+        sqlite3_str_appendf(&text, i ? ",%g" : "%g", number == 0 ? 0.0 : number);
+    }
+    sqlite3_str_appendchar(&text, 1, ']');
+    sqlite3ResultStrAccum(context, &text);
+}
+
+static void vector_to_text(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    struct vector_value v;
+    int rc = vector_read(&v, argv[0]);
+
+    (void)argc;
+    if (rc == SQLITE_OK) vector_print(context, v.vector);
+    vector_finish(context, &v, rc);
+}
+
+static void vector_distance(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    enum vector_metric metric = SQLITE_PTR_TO_INT(sqlite3_user_data(context));
+    struct vector_value a, b;
+    int a_rc = vector_read(&a, argv[0]), b_rc = vector_read(&b, argv[1]);
+
+    (void)argc;
+    if (a_rc == SQLITE_OK && b_rc == SQLITE_OK)
+        a_rc = vector_require_dimensions(&a, b.vector.dimensions);
+    if (a_rc == SQLITE_OK && b_rc == SQLITE_OK)
+        sqlite3_result_double(
+            context,
+            metric == VECTOR_L2
+                ? vector_l2(a.vector, b.vector)
+                : vector_cosine(a.vector, b.vector, vector_squared_length(b.vector)));
+    vector_finish(context, &b, b_rc);
+    vector_finish(context, &a, a_rc);
+}
+
+/* The key of a vector index, which is always NULL. vector_index.c appends the column's
+ * dimensions to the arguments. */
+static void vector_check_key(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    if (argc == 0 || sqlite3_value_type(argv[0]) == SQLITE_NULL) return;
+    struct vector_value v;
+    int rc = vector_read(&v, argv[0]);
+
+    if (rc == SQLITE_OK && sqlite3_value_type(argv[argc - 1]) == SQLITE_INTEGER)
+        rc = vector_require_dimensions(&v, sqlite3_value_int64(argv[argc - 1]));
+    vector_finish(context, &v, rc);
+}
+
+static void vector_refuse_type(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    struct vector_value v = {0};
+
+    (void)argc, (void)argv;
+    vector_finish(context, &v,
+                  vector_fail(&v, "%s()" VECTOR_ONLY_FLOAT32, context->pFunc->zName));
+}
+
+/* Replaces SQLite's lookup. A stored schema is parsed alike in all versions, and neither an
+ * application's function nor a wrong number of arguments makes it unreadable. */
+static FuncDef *vector_find_function(sqlite3 *db, const char *name, int argc, u8 encoding)
+{
+    enum { ANY_ARITY = -2 };
+    static FuncDef functions[] = {
+        FUNCTION(vector, 1, 0, 0, vector_to_blob),
+        FUNCTION(vector32, 1, 0, 0, vector_to_blob),
+        FUNCTION(vector_extract, 1, 0, 0, vector_to_text),
+        FUNCTION(vector_distance_cos, 2, VECTOR_COSINE, 0, vector_distance),
+        FUNCTION(vector_distance_l2, 2, VECTOR_L2, 0, vector_distance),
+        FUNCTION(libsql_vector_idx, -1, 0, 0, vector_check_key),
+        FUNCTION(vector64, 1, 0, 0, vector_refuse_type),
+        FUNCTION(vector16, 1, 0, 0, vector_refuse_type),
+        FUNCTION(vectorb16, 1, 0, 0, vector_refuse_type),
+        FUNCTION(vector8, 1, 0, 0, vector_refuse_type),
+        FUNCTION(vector1bit, 1, 0, 0, vector_refuse_type),
+    };
+    FuncDef *found = plain_sqlite3FindFunction(db, name, argc, encoding, 0);
+
+    if (found && !(db->init.busy && (found->funcFlags & SQLITE_FUNC_DIRECT)))
+        return found;
+    if (db->init.busy ? argc == ANY_ARITY : !corrections_since(db, DB_RULES_VECTORS))
+        return found;
+    for (FuncDef *f = functions; f < functions + ArraySize(functions); f++)
+        if ((f->nArg == argc || f->nArg < 0 || argc == ANY_ARITY) &&
+            plain_sqlite3StrICmp(f->zName, name) == 0)
+            return f;
+    return found;
+}
