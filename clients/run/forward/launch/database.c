@@ -80,6 +80,13 @@ static enum err database_upload(int fd, struct why *why)
                          call.outcome.why.text);
 }
 
+/* The key of a vector index. Other vector functions in a schema may be the application's. */
+static void database_vector_key(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    (void)argc, (void)argv;
+    sqlite3_result_null(context);
+}
+
 /* Repeats the schema without the application, whose code the cluster does not have. */
 static enum err database_check_schema(sqlite3 *db, struct why *why)
 {
@@ -92,6 +99,9 @@ static enum err database_check_schema(sqlite3 *db, struct why *why)
     enum err e = ERR_OK;
 
     if (sqlite3_open(":memory:", &scratch) ||
+        sqlite3_create_function(scratch, "libsql_vector_idx", -1,
+                                SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS,
+                                NULL, database_vector_key, NULL, NULL) ||
         sqlite3_prepare_v2(db, OBJECTS, -1, &list, NULL))
         e = why_set(why, ERR_IO, "cannot read the schema: %s; nothing was imported",
                     sqlite3_errmsg(db));

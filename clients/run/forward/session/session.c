@@ -7,6 +7,7 @@
 
 #include "clients/run/forward/session/pragma_tables.h"
 #include "clients/run/forward/session/time_zone.h"
+#include "clients/run/forward/session/vectors.h"
 
 static void session_read_counter(sqlite3_context *context, int n,
                                  sqlite3_value **arguments)
@@ -43,7 +44,7 @@ struct session *session_new(const char *path, int open_flags)
                           SQLITE_OPEN_EXRESCODE,
                       NULL) ||
         !(s->filename = sqlite3_create_filename(path, "", "", 0, NULL)) ||
-        pragma_tables_register(s) ||
+        pragma_tables_register(s) || vectors_declare(s->db) ||
         REAL(create_function)(s->db, TIME_ZONE_FUNCTION, 2, SQLITE_UTF8, NULL,
                               time_zone_offset, NULL, NULL) ||
         session_register_counters(s, s->db)) {
