@@ -23,6 +23,8 @@
 
 #include "core/base/io.h"
 #include "core/base/process.h"
+#include "core/db/sql/scan_hint.h"
+#include "core/db/vfs/read_ahead.h"
 #include "core/db/vfs/temp_sums.h"
 #include "core/db/vfs/vfs.h"
 #include "core/db/vfs/sums.h"
@@ -46,6 +48,7 @@ struct watched {                /* behind the file's struct */
     const sqlite3_io_methods *base;
     struct db_sums *sums;        /* owned reference; may be NULL */
     struct db_allowance *reader; /* borrowed; whose connection it is; may be NULL */
+    struct read_ahead *ahead;    /* owned; NULL except during a scan on disk */
     bool wal;
     bool has_locked; /* the wal-index, at least once */
 };
@@ -69,11 +72,23 @@ static int vfs_read_watched_read(sqlite3_file *f, void *out, int n, sqlite3_int6
     int rc;
 
     if (a && (allowance_over(a) || allowance_lost(a))) return SQLITE_INTERRUPT;
-    rc = w->base->xRead(f, out, n, at);
+    rc = w->ahead && read_ahead_copy(w->ahead, f, w->base, out, n, at)
+             ? SQLITE_OK
+             : w->base->xRead(f, out, n, at);
     if (w->sums && (rc != SQLITE_OK || !vfs_read_is_probe(w, out, n, at)))
         rc = sums_read(w->sums, w->wal, out, (size_t)n, (uint64_t)at, rc);
     /* Others may have written there meanwhile. */
     return a && allowance_lost(a) ? SQLITE_INTERRUPT : rc;
+}
+
+static int vfs_read_summed_control(sqlite3_file *f, int op, void *argument)
+{
+    struct watched *w = (void *)f->pMethods;
+
+    if (op != SCAN_HINT_FILE_CONTROL) return w->base->xFileControl(f, op, argument);
+    free(w->ahead);
+    w->ahead = *(bool *)argument ? read_ahead_new() : NULL;
+    return SQLITE_OK;
 }
 
 /* With a damaged wal-index SQLite would try for ten seconds, or read what is not there. */
@@ -140,12 +155,14 @@ static void vfs_read_watch(sqlite3_file *f, void *behind, struct db_sums_home *s
 
     w->base = f->pMethods;
     w->sums = NULL;
+    w->ahead = NULL;
     w->has_locked = false;
     w->wal = (flags & SQLITE_OPEN_WAL) != 0;
     if (sums && flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) w->sums = sums_ref(sums);
     w->methods = *f->pMethods;
     w->methods.xRead = vfs_read_watched_read;
     w->methods.xClose = vfs_read_watched_close;
+    if (w->sums) w->methods.xFileControl = vfs_read_summed_control;
     w->reader = allowance_here();
     if (w->base->iVersion > 1 && w->base->xShmLock)
         w->methods.xShmLock = w->reader ? vfs_read_watched_lock : vfs_read_summed_lock;

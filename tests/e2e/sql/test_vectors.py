@@ -2,15 +2,30 @@
 import math
 import random
 import struct
+import subprocess
 
 import pytest
+from activity import CANCELLED, background, cancel, wait_listed
+from conftest import run, wait_until
 from json_connection import Connection
+from releases import backup_config
+from test_watch import watch  # noqa: F401 (fixture)
 
 SCHEMA = "CREATE TABLE doc(id INTEGER PRIMARY KEY, kind, e F32_BLOB(2))", "CREATE INDEX doc_e ON doc(libsql_vector_idx(e))"
 ROWS = "INSERT INTO doc VALUES(1, 'a', vector32('[0,1]')), (2, 'b', vector('[9,9]')), (3, 'a', '[1,0]'), (4, 'a', NULL)"
 NEAREST = "SELECT id FROM vector_top_k('doc_e', '[1,0.1]', 9)"
 ORDER = [[3], [2], [1]]
 SERIES = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
+EXTENSION = """
+#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+static void twice(sqlite3_context *c, int n, sqlite3_value **v) { sqlite3_result_int(c, 2 * sqlite3_value_int(v[0])); }
+int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api)
+{
+    SQLITE_EXTENSION_INIT2(api);
+    return sqlite3_create_function(db, "vector", -1, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, twice, 0, 0);
+}
+"""
 
 
 @pytest.fixture
@@ -94,13 +109,12 @@ def test_bad_values_and_definitions_are_named(docs):
 def test_distances_have_fixed_bits(node):
     """Stored distances must never change, on any processor. Another order of additions, or fused multiply-add, changes these."""
     node.start()
-    found = {}
-    for n in 1, 15, 16, 17, 384, 1537:
-        a, b = ([((i + 1) * factor % 2003 - 1001) / 997 for i in range(n)] for factor in (7919, 104729))
-        row, = node.query(f"SELECT vector_distance_cos({literal(a)}, {literal(b)}), vector_distance_l2({literal(a)}, {literal(b)})")
-        found[n] = struct.pack(">2f", *row).hex(" ", 4)
-    assert found == {1: "40000000 3faba6a4", 15: "3f81f419 403bdc4c", 16: "3f84216d 40405065", 17: "3f8f337c 4051d191",
-                     384: "3f7b92aa 417ddb3c", 1537: "3f798cfb 41fde48b"}
+    digest = 0
+    for n in *range(1, 100), 384, 1537:
+        a, b = (literal([((i + n) * factor % 2003 - 1001) / 997 for i in range(n)]) for factor in (7919, 104729))
+        for distance in node.query(f"SELECT vector_distance_cos({a}, {b}), vector_distance_l2({a}, {b})")[0]:
+            digest = (digest * 1000003 + int.from_bytes(struct.pack(">f", distance), "big")) % 2**64
+    assert digest == 0xb2d9f0a7ef9e5494
 
 
 @pytest.mark.parametrize("dimensions", [19, 1100], ids=["in-page", "overflow"])
@@ -164,23 +178,68 @@ def test_a_transaction_conflicts_if_its_search_result_changes(docs):
     tx.run("COMMIT")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("work", ["count(*) FROM n, vector_top_k('big_e', json_array(i), 1)",
                                   "max(length(vector_extract(zeroblob(4 * 65536 - i % 2 * 4)))) FROM n"], ids=["search", "function"])
-def test_a_timeout_ends_reads_and_writes(node, work):
+def test_a_timeout_or_a_cancel_ends_reads_and_writes(node, work):
     node.start().execute("CREATE TABLE big(e F32_BLOB(1))", "CREATE INDEX big_e ON big(libsql_vector_idx(e))",
                          SERIES % 20000 + "INSERT INTO big SELECT x'0000803f' FROM n")
     endless = SERIES % -1 + "SELECT " + work
     assert "query timeout" in error(node, endless, "?db_timeout=20ms")
     assert "execute timeout" in error(node, "CREATE TABLE never AS " + endless, "?db_timeout=20ms")
+    for statement in endless, "CREATE TABLE never AS " + endless:
+        response = background(error, node, statement)
+        assert (cancel(node, wait_listed(node)), response()) == (202, CANCELLED)
     assert ids(node, "big_e", "[1]", 1) == [1]
 
 
 @pytest.mark.parametrize("form, route", [("", "/db/load"), ("?vacuum", "/boot"), ("?fmt=sql", "/db/load")])
 def test_a_backup_restores_a_working_index(docs, make_node, form, route):
-    docs.execute("ALTER TABLE doc ADD norm AS (iif(e NOT NULL, vector_distance_l2(e, '[0,0]')))", "CREATE INDEX doc_norm ON doc(norm)")
+    docs.execute("ALTER TABLE doc ADD norm AS (iif(e NOT NULL, vector_distance_l2(e, '[0,0]')))", "CREATE INDEX doc_norm ON doc(norm)",
+                 "CREATE VIEW near AS " + NEAREST)
     target = make_node("2").start("-on-disk")
     answer = target.post(route, docs.get("/db/backup" + form).body, headers={"Content-Type": "application/octet-stream"})
     assert answer.status == 200 and "error" not in answer.text, answer
     target.execute("REINDEX", "ANALYZE")
     assert target.kill().start().query(NEAREST) == ORDER and target.one("PRAGMA integrity_check") == "ok"
     assert "different: 1 != 2" in error(target, "INSERT INTO doc(e) VALUES('[1]')")
+
+
+def test_a_live_query_follows_the_searched_table(docs, watch):  # noqa: F811
+    watcher = watch(docs, NEAREST)
+    assert watcher.next() == ORDER
+    docs.execute("DELETE FROM doc WHERE id = 2")
+    assert watcher.next() == [[3], [1]]
+
+
+@pytest.mark.exhaustive
+def test_a_point_in_time_restore_replays_vector_sql(node, make_node, directory):
+    config, restored = backup_config(directory), make_node("2")
+    node.start("-auto-backup", config).execute(*SCHEMA)
+    wait_until(lambda: run("restore", "-from", config, "-list")[0] == 0, "the first upload")
+    index = node.post("/db/execute?raft_index", [ROWS, "CREATE TABLE found AS " + NEAREST]).json["raft_index"]
+    node.execute("DROP TABLE doc")
+    wait_until(lambda: run("restore", "-from", config, "-until", str(index), restored.data)[0] == 0, "a restore")
+    assert restored.start().query(NEAREST) == restored.query("SELECT * FROM found") == ORDER
+
+
+@pytest.mark.exhaustive
+def test_an_extension_keeps_its_function_and_changing_extensions_keeps_the_index(docs, tmp_path):
+    library = str(tmp_path / "own.so")
+    subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", library, "-"], input=EXTENSION, text=True, check=True)
+    assert docs.post("/snapshot").status == 200
+    docs.stop().start("-extensions-path", library).execute("CREATE INDEX own ON doc(vector(id))", "INSERT INTO doc(id) VALUES(21)")
+    assert docs.post("/db/load", docs.get("/db/backup").body, headers={"Content-Type": "application/octet-stream"}).status == 200
+    assert docs.query("SELECT id FROM doc INDEXED BY own WHERE vector(id) = 42") == [[21]]
+    assert docs.query(NEAREST) == ORDER and docs.one("PRAGMA integrity_check") == "ok"
+
+
+@pytest.mark.exhaustive
+def test_a_search_of_more_than_the_cache_sees_each_write(node, mode):
+    node.start(*mode).execute("CREATE TABLE big(id INTEGER PRIMARY KEY, e F32_BLOB(1), pad)", "CREATE INDEX l2 ON big(libsql_vector_idx(e, 'metric=l2'))",
+                              SERIES % 5000 + "INSERT INTO big SELECT i, vector(json_array(i)), zeroblob(3000) FROM n")
+    for moved in 4990, 3000, 10:
+        assert node.post("/snapshot").status == 200
+        assert ids(node, "l2", "[0]", 9999) == [row[0] for row in node.query("SELECT id FROM big ORDER BY vector_distance_l2(e, '[0]'), id")]
+        node.execute(["UPDATE big SET e = vector('[0]') WHERE id = ?", moved])
+        assert node.query("SELECT big.id FROM big, vector_top_k('l2', e, 1) v WHERE big.id = ? AND v.id = big.id", moved) == [[moved]]

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * libSQL's vector values and their functions.
+ * libSQL's vector values and their functions [vectors#functions].
  *
  * The functions are not registered: they are found only where SQLite has found none. So those
  * of an extension or an application take precedence, and older entries see no trace of them.
@@ -15,9 +15,14 @@ enum { VECTOR_PARSE_WORK = 128, VECTOR_PRINT_WORK = 256 };
 
 /* --- values -------------------------------------------------------------------------- */
 
+struct vector_parsed {
+    int dimensions;
+    float numbers[];
+};
+
 struct vector_value {
     struct vector vector;
-    void *owned; /* for sqlite3_free(); NULL if the data is borrowed from a blob */
+    struct vector_parsed *owned; /* for sqlite3_free(); NULL if the data is borrowed */
     char error[128];
 };
 
@@ -87,18 +92,18 @@ static int vector_read_text(struct vector_value *v, const char *text, const char
     for (const char *at = first; at < last; at++) n += *at == ',';
     if (n > VECTOR_DIMENSIONS_MAX) return vector_fail_too_long(v);
     work_on((u64)n * VECTOR_PARSE_WORK);
-    float *numbers = v->owned = sqlite3_malloc64(n * sizeof *numbers);
-
-    if (!numbers) return SQLITE_NOMEM;
+    v->owned = sqlite3_malloc64(sizeof *v->owned + n * sizeof(float));
+    if (!v->owned) return SQLITE_NOMEM;
+    v->owned->dimensions = n;
     for (int i = 0; i < n; i++) {
         const char *number = vector_skip_space(first + 1);
 
         first = number + strcspn(number, ",]");
         if ((i < n - 1 ? *first != ',' : first != last) ||
-            !vector_parse_number(number, (size_t)(first - number), &numbers[i]))
+            !vector_parse_number(number, (size_t)(first - number), &v->owned->numbers[i]))
             return vector_fail(v, "vector: invalid number at position %d", i);
     }
-    v->vector = (struct vector){v->owned, n};
+    v->vector = (struct vector){(const u8 *)v->owned->numbers, n};
     return SQLITE_OK;
 }
 
@@ -180,23 +185,47 @@ static void vector_to_text(sqlite3_context *context, int argc, sqlite3_value **a
     vector_finish(context, &v, rc);
 }
 
+/* Text that is constant in the statement is parsed only once (vector_finish_argument()). */
+static int vector_read_argument(sqlite3_context *context, struct vector_value *v, int i)
+{
+    const struct vector_parsed *kept = sqlite3_get_auxdata(context, i);
+
+    if (!kept) return vector_read(v, context->argv[i]);
+    work_on(kept->dimensions * sizeof(float));
+    v->vector = (struct vector){(const u8 *)kept->numbers, kept->dimensions};
+    v->owned = NULL;
+    return SQLITE_OK;
+}
+
+static void vector_finish_argument(sqlite3_context *context, struct vector_value *v,
+                                   int i, int rc)
+{
+    if (rc != SQLITE_OK)
+        vector_finish(context, v, rc);
+    else if (v->owned)
+        sqlite3_set_auxdata(context, i, v->owned, sqlite3_free);
+}
+
 static void vector_distance(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     enum vector_metric metric = SQLITE_PTR_TO_INT(sqlite3_user_data(context));
     struct vector_value a, b;
-    int a_rc = vector_read(&a, argv[0]), b_rc = vector_read(&b, argv[1]);
+    int a_rc = vector_read_argument(context, &a, 0);
+    int b_rc = vector_read_argument(context, &b, 1);
 
-    (void)argc;
+    (void)argc, (void)argv;
     if (a_rc == SQLITE_OK && b_rc == SQLITE_OK)
         a_rc = vector_require_dimensions(&a, b.vector.dimensions);
-    if (a_rc == SQLITE_OK && b_rc == SQLITE_OK)
-        sqlite3_result_double(
-            context,
+    if (a_rc == SQLITE_OK && b_rc == SQLITE_OK) {
+        float distance =
             metric == VECTOR_L2
                 ? vector_l2(a.vector, b.vector)
-                : vector_cosine(a.vector, b.vector, vector_squared_length(b.vector)));
-    vector_finish(context, &b, b_rc);
-    vector_finish(context, &a, a_rc);
+                : vector_cosine(a.vector, b.vector, vector_squared_length(b.vector));
+
+        sqlite3_result_double(context, distance);
+    }
+    vector_finish_argument(context, &b, 1, b_rc);
+    vector_finish_argument(context, &a, 0, a_rc);
 }
 
 /* The key of a vector index, which is always NULL. vector_index.c appends the column's

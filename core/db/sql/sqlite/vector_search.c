@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * vector_top_k(index, vector, k): an exact search for the nearest rows.
+ * vector_top_k(index, vector, k): an exact search for the nearest rows [vectors#search].
  *
  * A nested program scans the table, so that steps, timeouts and cancellation apply as to any
  * statement. A heap keeps the k nearest rows. Equal distances keep the order of the scan.
  */
+#include "core/db/sql/scan_hint.h"
 
 enum {
     VECTOR_SEARCH_INDEX,
@@ -74,8 +75,9 @@ static bool vector_search_report_read(Parse *parse, Table *table, int column)
     if (footprint_here && schema == 0)
         footprint_add(footprint_here, row_add(ROW_K2, ROW_INTEGER, table->tnum),
                       FOOTPRINT_ALL);
-    return sqlite3AuthReadCol(parse, table->zName, table->aCol[column].zCnName, schema) ==
-           SQLITE_OK;
+    return !parse->db->xAuth ||
+           sqlite3AuthReadCol(parse, table->zName, table->aCol[column].zCnName, schema) ==
+               SQLITE_OK;
 }
 
 /* Generates a program that returns the vector and the ID of each row of the index. */
@@ -153,6 +155,47 @@ static int vector_search_prepare(struct vector_search_table *t, const char *name
     return rc;
 }
 
+/* --- large tables -------------------------------------------------------------------- */
+
+/* On a reader, a scan that outgrows the cache reads ahead, and discards the pages that it leaves.
+ * It then reuses memory that the processor has cached, and evicts nothing more. */
+struct vector_pass {
+    DbPage *page; /* of the latest row; referenced only if streaming */
+    int pages;
+    bool streaming;
+};
+
+static void vector_pass_hint(struct vector_pass *pass, bool on)
+{
+    pass->streaming = on;
+    sqlite3OsFileControlHint(pass->page->pPager->fd, SCAN_HINT_FILE_CONTROL, &on);
+}
+
+static void vector_pass_visit(struct vector_pass *pass, const BtCursor *cursor)
+{
+    DbPage *page = cursor->pPage->pDbPage, *left = pass->page;
+    const Pager *pager = page->pPager;
+
+    if (page == left || !pager->readOnly || pager->tempFile) return;
+    pass->page = page;
+    if (!pass->streaming) {
+        if (++pass->pages <= numberOfCachePages(pager->pPCache) / 2) return;
+        vector_pass_hint(pass, true);
+    } else if (left->nRef == 1 && (left->flags & PGHDR_CLEAN)) {
+        sqlite3PcacheDrop(left);
+    } else {
+        sqlite3PagerUnrefNotNull(left);
+    }
+    sqlite3PagerRef(page);
+}
+
+static void vector_pass_end(struct vector_pass *pass)
+{
+    if (!pass->streaming) return;
+    vector_pass_hint(pass, false);
+    sqlite3PagerUnrefNotNull(pass->page);
+}
+
 /* --- the nearest rows ---------------------------------------------------------------- */
 
 static bool vector_search_is_farther(const struct vector_match *a,
@@ -216,7 +259,8 @@ static void vector_search_sort(struct vector_search *s)
 }
 
 static int vector_search_scan(struct vector_search *s, Vdbe *scan,
-                              enum vector_metric metric, struct vector query, i64 k)
+                              struct vector_pass *pass, enum vector_metric metric,
+                              struct vector query, i64 k)
 {
     float squared_length = vector_squared_length(query);
     int rc;
@@ -226,6 +270,7 @@ static int vector_search_scan(struct vector_search *s, Vdbe *scan,
         struct vector_match m = {NAN, position, &scan->pResultRow[1]};
         struct vector_value row;
 
+        vector_pass_visit(pass, scan->apCsr[0]->uc.pCursor);
         rc = vector_read(&row, &scan->pResultRow[0]);
         if (rc == SQLITE_OK) rc = vector_require_dimensions(&row, query.dimensions);
         if (rc == SQLITE_OK)
@@ -247,6 +292,7 @@ static int vector_search_run(struct vector_search *s, sqlite3_value **argv)
     const char *name = (const char *)sqlite3_value_text(argv[VECTOR_SEARCH_INDEX]);
     struct vector_index index;
     struct vector_value query;
+    struct vector_pass pass = {0};
     Vdbe *scan;
     i64 k;
 
@@ -262,7 +308,8 @@ static int vector_search_run(struct vector_search *s, sqlite3_value **argv)
         if (rc != SQLITE_OK)
             vector_search_fail(&t->base, rc, query.error);
         else if (k > 0)
-            rc = vector_search_scan(s, scan, index.metric, query.vector, k);
+            rc = vector_search_scan(s, scan, &pass, index.metric, query.vector, k);
+        vector_pass_end(&pass);
         sqlite3_free(query.owned);
     }
     sqlite3_finalize((sqlite3_stmt *)scan);
