@@ -12,7 +12,7 @@ from decimal import Decimal
 from beside_file import assert_same, connections, fetch, outcome, stored
 from django.conf import settings
 from django.core.management.color import no_style
-from django.db import DataError, NotSupportedError, models
+from django.db import DataError, NotSupportedError, OperationalError, models
 from django.db.models import Count, ExpressionWrapper, F, Max, Min, OuterRef, Q, StdDev, Subquery, TimeField, Value, Variance, Window, functions
 from django.test.utils import CaptureQueriesContext
 from django.utils import timezone
@@ -110,10 +110,10 @@ def check_durations():
               F("start") + (F("term") + hour), fixed_moment - F("term"), F("end") - F("start"), F("start") - fixed_moment,
               F("start") + hour - F("end"), F("day") - Value(date.min), F("time") - Value(datetime.max.time()),
               fixed_moment + (F("start") - fixed_moment)]
-    of_dates = [F("day") + F("term"), F("day") - F("term"), hour + F("day")]
+    of_dates = [F("day") + F("term"), F("day") - F("term"), hour + F("day"), F("day") - hour - hour,
+                ExpressionWrapper(F("day") + timedelta(0), models.DateTimeField()) + hour]
     in_sql += of_dates
-    in_client = [F("day") - hour - hour, ExpressionWrapper(F("day") + timedelta(0), models.DateTimeField()) + hour,
-                 Subquery(Span.objects.filter(pk=OuterRef("pk")).values("start")) + hour]
+    in_client = [Subquery(Span.objects.filter(pk=OuterRef("pk")).values("start")) + hour]
     for expression in in_sql + in_client:
         condition = inner & ~Q(day__in=[date.min, date.max]) if expression in of_dates else inner
         (ours, calls_client), (expected, _) = (raw(alias, expression, condition) for alias in connections)
@@ -125,6 +125,8 @@ def check_durations():
             ours, expected = (raw(alias, shifted, Q(start__startswith=edge))[0] for alias in connections)
             assert (expected is DataError) == (step == sign)
             assert_same(ours, expected, (edge, step))
+        there_and_back = F("start") + sign * hour - sign * hour
+        assert [raw(alias, there_and_back, Q(start__startswith=edge))[0] for alias in connections] == [DataError] * 2
     for alias in connections:
         Span.objects.using(alias).filter(inner).update(end=F("start") - F("term"), term=F("end") - F("start"))
     assert_same(stored("default", "shop_span"), stored("file", "shop_span"), "update")
@@ -133,6 +135,30 @@ def check_durations():
         shuffled = list(Span.objects.order_by("?").values_list("pk", flat=True))
     assert 0 <= drawn["low"] < 0.1 and 0.9 < drawn["high"] < 1 and shuffled != sorted(shuffled) == list(range(1, len(rows) + 1))
     assert not any("RAND(" in query["sql"] for query in queries)
+
+    def store(text):
+        for alias in connections:
+            fetch(alias, "UPDATE shop_span SET start = %s, day = %s, term = -1 WHERE id = 1", text, text)
+
+    nested = F("start")
+    for _ in range(6):
+        nested = functions.Coalesce(nested + hour, F("end"))
+    # AlterField leaves dates in a DateTimeField, and timestamps in a DateField.
+    for text in "2023-01-05", "2023-01-05 22:00:00.5", "2023-01-05T10:00:00":
+        store(text)
+        for expression in F("start") + 25 * hour, F("start") - hour + F("term"), F("day") + 3 * hour, F("day") - F("term"), nested:
+            assert_same(*(raw(alias, expression, Q(pk=1))[0] for alias in connections), (text, expression))
+    for text in "2023-01-05 10:00", "":
+        store(text)
+        for expression in F("start") + hour, F("start") - fixed_moment:
+            assert [raw(alias, expression, Q(pk=1))[0] for alias in connections] == [OperationalError] * 2, (text, expression)
+    spans = [Span(pk=pk, end=F("end") + pk * hour) for pk in range(2, 102)]
+    for alias in connections:
+        Span.objects.using(alias).update(end=fixed_moment)
+        with connections[alias].execute_wrapper(lambda execute, sql, values, *rest: execute(sql, values, *rest) if len(values or ()) <= 300
+                                                else sys.exit("bulk_update() has more parameters than Django allows for")):
+            Span.objects.using(alias).bulk_update(spans, ["end"])
+    assert_same(stored("default", "shop_span"), stored("file", "shop_span"), "bulk_update")
 
 
 def check_extension():
