@@ -12,7 +12,9 @@ from django.db import OperationalError, connection, transaction
 from django.http import HttpResponse
 from django.urls import path
 
-settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], DATABASES={"default": {
+# Django decorates a view once for each alias, the first one innermost.
+OTHERS = {"file": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}} if sys.argv[2] == "wsgi" else {}
+settings.configure(ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], DATABASES={**OTHERS, "default": {
     "ENGINE": "rqlited.django", "NAME": sys.argv[1], "ATOMIC_REQUESTS": True, "OPTIONS": {"timeout": 0, **json.loads(sys.argv[3])}}})
 
 

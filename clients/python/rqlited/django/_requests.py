@@ -8,6 +8,7 @@ from __future__ import annotations
 import sys
 from contextlib import ContextDecorator
 from types import FrameType
+from typing import Any
 
 _SAFE_METHODS = "GET", "HEAD", "OPTIONS"
 _DECORATED_CALL = ContextDecorator()(lambda: None).__code__
@@ -24,4 +25,7 @@ def begins_safe_request() -> bool:
     call = frame.f_locals
     request = next(iter(call.get("args", ())), None)
     view = getattr(getattr(request, "resolver_match", None), "func", None)
-    return view is not None and view is call.get("func") and getattr(request, "method", "") in _SAFE_METHODS
+    wrapped: Any = call.get("func")
+    while wrapped is not view and getattr(wrapped, "__code__", None) is _DECORATED_CALL:  # the transaction of another alias
+        wrapped = wrapped.__wrapped__
+    return view is not None and view is wrapped and getattr(request, "method", "") in _SAFE_METHODS
