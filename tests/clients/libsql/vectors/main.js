@@ -1,5 +1,5 @@
 // Runs the vector stores of Mastra and LangChain.js on a URL, and prints their results as JSON.
-// libSQL's search is approximate, so the tables are small enough for it to be exact.
+// libSQL's search is approximate. It is exact on these small tables, but can miss rows after a deletion, until REINDEX.
 import { LibSQLVectorStore } from "@langchain/community/vectorstores/libsql";
 import { createClient } from "@libsql/client";
 import { LibSQLVector } from "@mastra/libsql";
@@ -22,6 +22,7 @@ async function mastra() {
   const results = [await search(), await search({ filter: { parity: "even" }, includeVector: true })];
   await store.updateVector({ indexName, id: "note-1", update: { vector: embed(7.02) } });
   await store.deleteVector({ indexName, id: "note-7" });
+  await createClient({ url }).execute("REINDEX notes_vector_idx");
   results.push(await search());
   const refused = await store.upsert({ indexName, vectors: [[1, 2]] }).then(() => "accepted", (error) => error.message);
   return { results, refused: /dimension/i.test(refused), indexes: await store.listIndexes(), stats: await store.describeIndex({ indexName }) };
@@ -38,6 +39,7 @@ async function langchain() {
   const results = [await store.similaritySearchWithScore("7.01", 5),
                    await store.similaritySearchWithScore("7.01", 10, { parity: { operator: "=", value: "even" } })];
   await store.delete({ ids: [ids[7]] });
+  await db.execute("REINDEX idx_docs_embedding");
   results.push(await store.similaritySearchWithScore("7.01", 5));
   return { ids, results };
 }
