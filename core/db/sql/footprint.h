@@ -18,9 +18,11 @@
 #include <stdint.h>
 
 /* A mask has one bit for each column, and one for the existence of the row. Columns from
- * the 63rd on share a bit. */
+ * the 62nd on share a bit. A read FOR UPDATE reads the CLAIM bit of its key, and writes that of
+ * each shorter prefix. So it conflicts with a wider one that includes it. */
 #define FOOTPRINT_EXISTS (UINT64_C(1) << 63)
-#define FOOTPRINT_ALL    UINT64_MAX
+#define FOOTPRINT_CLAIM  (UINT64_C(1) << 62)
+#define FOOTPRINT_ALL    (~FOOTPRINT_CLAIM)
 
 enum { FOOTPRINT_MAX = 1 << 16, FOOTPRINT_CURSORS = 16, FOOTPRINT_RECENT = 16 };
 
@@ -32,17 +34,19 @@ struct footprint_range {
 struct footprint_access {
     uint64_t key;
     struct footprint_range range;
-    bool reads, writes;
-    bool for_update; /* the caller's */
+    bool reads, writes, for_update;
 };
 
 struct footprint {                  /* all zeros: empty */
     struct footprint_access *items; /* owned, from malloc() */
     size_t n, capacity;
-    bool unbounded; /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
+    bool unbounded;  /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
+    bool for_update; /* the caller sets it for each statement */
 
     /* The rest belongs to sqlite/footprint.c. */
-    bool analyzed; /* the next two describe the running statement */
+    const void *rewritten; /* the cursor whose next insert replaces its current row */
+    const void *
+        analyzed; /* the program, of a statement or a trigger, that the next two describe */
     uint64_t observed[FOOTPRINT_CURSORS], changed;
     struct footprint_scan {
         const void *cursor; /* NULL: the slot is free */

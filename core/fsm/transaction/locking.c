@@ -171,7 +171,6 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
                                "(NOWAIT); the statement was not executed";
     struct footprint *f = &v->t->locking->footprint;
     const enum sql_lock_hint hint = sql_lock_hint(in->sql, in->sql + in->sql_len);
-    const size_t first = f->n;
 
     if (hint == SQL_NOWAIT && v->refuses_nowait) {
         sink_failed(v->run.sink, CODE_BUSY, v->o.queries, busy, sizeof busy - 1);
@@ -179,11 +178,11 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
         v->run.counts = false;
         return ERR_OK;
     }
+    f->for_update = hint != SQL_NO_HINT;
     footprint_record(f);
     enum err e = serve_step(v, in, how);
 
     footprint_record(NULL);
-    for (size_t i = first; i < f->n && hint; i++) f->items[i].for_update = true;
     return e ? e : locking_count_memory(v);
 }
 

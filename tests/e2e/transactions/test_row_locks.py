@@ -17,7 +17,11 @@ SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY, v, name UNIQUE COLLATE NOCASE
     INSERT INTO child VALUES(1, 1, 1), (2, 1, 2), (3, 2, 1);
     CREATE TABLE w(a, b, v, PRIMARY KEY(a, b)) WITHOUT ROWID; INSERT INTO w VALUES(1, 1, 0), (1, 2, 0);
     CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIRTUAL TABLE g USING fts5(a);
-    CREATE TABLE log(a); CREATE TRIGGER count_log AFTER INSERT ON log BEGIN UPDATE t SET v = v + 1 WHERE id = new.a; END"""
+    CREATE TABLE log(a); CREATE TRIGGER count_log AFTER INSERT ON log BEGIN UPDATE t SET v = v + 1 WHERE id = new.a; END;
+    CREATE TABLE link(a, b, FOREIGN KEY(a, b) REFERENCES w); CREATE INDEX w_v ON w(v) WHERE v < 0;
+    CREATE TABLE tree(id INTEGER PRIMARY KEY, up REFERENCES tree, v); INSERT INTO tree VALUES(1, NULL, 0), (2, NULL, 0);
+    CREATE TABLE tree_copy(id INTEGER PRIMARY KEY, up, v);
+    CREATE TRIGGER adopt AFTER UPDATE OF v ON tree BEGIN INSERT INTO child(t) VALUES(3); END"""
 LOCK, NOWAIT = " /* FOR UPDATE */", " /* FOR UPDATE NOWAIT */"
 
 
@@ -97,6 +101,27 @@ PAIRS = [  # the holder's statement, another one, and whether that waits
     ("INSERT INTO log VALUES(1)", add(1), True),
     ("SELECT * FROM f('x')" + LOCK, "INSERT INTO f VALUES('x')", True),
     ("SELECT * FROM f('x')" + LOCK, "INSERT INTO g VALUES('x')", False),
+    ("INSERT INTO f VALUES('x')", "INSERT INTO f VALUES('y')", True),
+    ("INSERT INTO f(rowid, a) VALUES(1, 'x')", "INSERT INTO f(rowid, a) VALUES(1, 'y')", True),
+    ("INSERT INTO f(rowid, a) VALUES(1, 'x')", "INSERT INTO f(rowid, a) VALUES(2, 'y')", False),
+    ("INSERT INTO tree(up) VALUES(1)", "UPDATE tree SET v = 1 WHERE id = 1", False),
+    ("INSERT INTO tree(up) VALUES(1)", "UPDATE tree SET up = 2 WHERE id = 1", False),
+    ("INSERT INTO tree(up) VALUES(1)", "UPDATE tree SET id = 7 WHERE id = 1", True),
+    ("SELECT 1 FROM tree WHERE id = 7" + LOCK, "UPDATE tree SET id = 7 WHERE id = 1", True),
+    ("UPDATE tree SET v = 1 WHERE id = 1", "UPDATE tree SET v = 2 WHERE id = 1", True),
+    ("UPDATE tree SET v = 1 WHERE id = 1", add(3), False),
+    ("INSERT INTO tree_copy SELECT * FROM tree", "UPDATE tree SET v = 1 WHERE id = 1", True),
+    ("INSERT INTO link VALUES(1, 1)", "UPDATE w SET v = 1 WHERE a = 1 AND b = 1", False),
+    ("INSERT INTO link VALUES(1, 1)", "UPDATE w SET b = 7 WHERE a = 1 AND b = 1", True),
+    ("SELECT sum(v) FROM w" + LOCK, "UPDATE w SET v = 1 WHERE a = 1 AND b = 1", True),
+    ("SELECT 1 FROM w WHERE a = 0" + LOCK, "INSERT INTO w VALUES(5, 5, 0)", False),
+    ("SELECT 1 FROM w WHERE a = 1 AND b = 7" + LOCK, "INSERT INTO w VALUES(1, 7, 0) ON CONFLICT DO UPDATE SET v = 1", True),
+    ("SELECT v FROM t WHERE other = 0" + LOCK, read(1) + LOCK, True),
+    (read(1) + LOCK, "SELECT v FROM t WHERE id < 2" + LOCK, True),
+    (read(9) + LOCK, "SELECT v FROM t WHERE id < 2" + LOCK, False),
+    (read(1) + LOCK, f"{read(2)}{LOCK}; SELECT sum(v) FROM t", False),
+    ("SELECT v FROM w WHERE a = 1" + LOCK, "SELECT v FROM w WHERE a = 1 AND b = 2" + LOCK, True),
+    ("SELECT v FROM w WHERE a = 1 AND b = 1" + LOCK, "SELECT v FROM w WHERE a = 1 AND b = 2" + LOCK, False),
     ("CREATE TABLE new(a)", add(1), True),
     (add(1), "CREATE TABLE new(a)", True),
     (add(1), "DELETE FROM log", True),

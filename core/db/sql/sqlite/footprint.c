@@ -8,7 +8,7 @@
 #include "core/db/sql/footprint.h"
 #include "core/db/sql/row_hash.h"
 
-enum { FOOTPRINT_COLUMNS = 8, FOOTPRINT_REGISTERS = 512, FOOTPRINT_SHARED_BIT = 62 };
+enum { FOOTPRINT_COLUMNS = 8, FOOTPRINT_REGISTERS = 512, FOOTPRINT_SHARED_BIT = 61 };
 
 void footprint_record(struct footprint *f)
 {
@@ -90,10 +90,12 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
 {
     u8 read[FOOTPRINT_REGISTERS], assigned[FOOTPRINT_REGISTERS];
     const Op *end = v->aOp + v->nOp, *insert = NULL;
-    const Op *record = footprint_find_update(v, &insert);
     u64 copied = 0;
 
-    f->analyzed = true;
+    if (f->analyzed == v->aOp) return;
+    const Op *record = footprint_find_update(v, &insert);
+
+    f->analyzed = v->aOp;
     memset(f->observed, 0, sizeof f->observed);
     if (record) {
         memset(read, 0, (size_t)v->nMem + 1);
@@ -102,6 +104,8 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
             if (op != record) footprint_mark_operands(op, read, assigned);
     }
     for (const Op *op = v->aOp; op < end; op++) {
+        if (op->opcode == OP_RowData && op->p1 < FOOTPRINT_CURSORS)
+            f->observed[op->p1] = FOOTPRINT_ALL;
         if (op->opcode != OP_Column) continue;
         if (record) {
             bool own = op->p1 == insert->p1 && op->p2 < record->p2;
@@ -116,7 +120,7 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
         }
         if (op->p1 < FOOTPRINT_CURSORS) f->observed[op->p1] |= footprint_bit(op->p2);
     }
-    f->changed = record ? 0 : FOOTPRINT_ALL;
+    f->changed = record ? 0 : FOOTPRINT_ALL & ~FOOTPRINT_EXISTS;
     for (int i = 0; record && i < record->p2; i++)
         if (!(copied & footprint_bit(i)) || assigned[record->p1 + i])
             f->changed |= footprint_bit(i);
@@ -126,18 +130,11 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
             sqlite3TableColumnToStorage(insert->p4.pTab, insert->p4.pTab->iPKey));
 }
 
-static bool footprint_knows_columns(struct footprint *f, const Vdbe *v)
-{
-    if (v->pFrame) return false;
-    if (!f->analyzed) footprint_analyze(f, v);
-    return true;
-}
-
 static u64 footprint_observed(struct footprint *f, const Vdbe *v, int cursor)
 {
-    return cursor < FOOTPRINT_CURSORS && footprint_knows_columns(f, v)
-               ? f->observed[cursor] | FOOTPRINT_EXISTS
-               : FOOTPRINT_ALL;
+    footprint_analyze(f, v);
+    return cursor < FOOTPRINT_CURSORS ? f->observed[cursor] | FOOTPRINT_EXISTS
+                                      : FOOTPRINT_ALL;
 }
 
 /* --- keys --------------------------------------------------------------------------- */
@@ -255,15 +252,11 @@ static struct footprint_access *footprint_add(struct footprint *f, u64 key, u64 
         }
     }
     if (f->unbounded) return NULL;
-    f->items[f->n] = (struct footprint_access){
-        .key = key, .range = {mask, INT64_MIN, INT64_MAX}, .reads = true};
+    f->items[f->n] = (struct footprint_access){.key = key,
+                                               .range = {mask, INT64_MIN, INT64_MAX},
+                                               .reads = true,
+                                               .for_update = f->for_update};
     return &f->items[f->n++];
-}
-
-static struct footprint_access *
-footprint_add_row(struct footprint *f, const VdbeCursor *c, i64 rowid, u64 mask)
-{
-    return footprint_add(f, row_add(footprint_tree(c), ROW_INTEGER, (u64)rowid), mask);
 }
 
 /* next may be NULL. Rows that are written together usually share their prefixes. */
@@ -284,32 +277,88 @@ static void footprint_write_prefix(struct footprint *f, u64 key, u64 mask,
     }
 }
 
-/* A change to an existing row also counts as a read. Otherwise two transactions that
- * increment it would both proceed, and deadlock when they read the result. */
-static void footprint_write_row(struct footprint *f, const VdbeCursor *c, i64 rowid,
-                                u64 mask, bool exists)
-{
-    struct footprint_access *a = footprint_add_row(f, c, rowid, mask);
-
-    if (!a) return;
-    a->reads = exists;
-    a->writes = true;
-    footprint_write_prefix(f, footprint_tree(c), mask, &rowid);
-}
-
-static void footprint_write_entry(struct footprint *f, const VdbeCursor *c,
-                                  const Mem *values, int n)
+/* Writes the prefixes that are shorter than n values. Returns the key of all n. */
+static u64 footprint_write_prefixes(struct footprint *f, const VdbeCursor *c,
+                                    const Mem *values, int n, u64 mask)
 {
     u64 key = footprint_tree(c);
     i64 next;
 
-    f->unbounded |= n == 0;
-    for (int i = 0; i < MIN(n, footprint_width(c)); i++) {
-        footprint_write_prefix(f, key, FOOTPRINT_ALL,
+    for (int i = 0; i < n; i++) {
+        footprint_write_prefix(f, key, mask,
                                footprint_integer(&values[i], &next) ? &next : NULL);
         key = footprint_extend(key, &values[i], c->pKeyInfo->aColl[i]);
     }
-    footprint_write_prefix(f, key, FOOTPRINT_ALL, NULL);
+    return key;
+}
+
+static struct footprint_access *footprint_read_prefix(struct footprint *f,
+                                                      const VdbeCursor *c,
+                                                      const Mem *values, int n, u64 mask)
+{
+    if (!f->for_update) return footprint_add(f, footprint_prefix(c, values, n), mask);
+    return footprint_add(f, footprint_write_prefixes(f, c, values, n, FOOTPRINT_CLAIM),
+                         mask | FOOTPRINT_CLAIM);
+}
+
+static void footprint_read_row(struct footprint *f, u64 tree, i64 rowid, u64 mask)
+{
+    if (f->for_update) footprint_write_prefix(f, tree, FOOTPRINT_CLAIM, &rowid);
+    footprint_add(f, row_add(tree, ROW_INTEGER, (u64)rowid), mask);
+}
+
+/* A change to an existing row also counts as a read. Otherwise two transactions that
+ * increment it would both proceed, and deadlock when they read the result. */
+static void footprint_write_row(struct footprint *f, u64 tree, i64 rowid, u64 mask,
+                                bool reads)
+{
+    struct footprint_access *a =
+        footprint_add(f, row_add(tree, ROW_INTEGER, (u64)rowid), mask);
+
+    if (!a) return;
+    a->reads = reads;
+    a->writes = true;
+    footprint_write_prefix(f, tree, mask, &rowid);
+}
+
+/* rewrites: the entry is a row of a WITHOUT ROWID table, and keeps its key. */
+static void footprint_write_entry(struct footprint *f, const VdbeCursor *c,
+                                  const Mem *values, int n, bool rewrites)
+{
+    const u64 mask = rewrites ? FOOTPRINT_ALL & ~FOOTPRINT_EXISTS : FOOTPRINT_ALL;
+    const u64 key =
+        footprint_write_prefixes(f, c, values, MIN(n, footprint_width(c)), mask);
+
+    f->unbounded |= n == 0;
+    footprint_write_prefix(f, key, mask, NULL);
+    if (rewrites) footprint_add(f, key, mask);
+}
+
+/* An UPDATE deletes a row and inserts it again. If the key stays, so does the row's existence,
+ * which is all that a foreign key check has locked. */
+static bool footprint_keeps_key(const Vdbe *v, const Op *delete, const VdbeCursor *c)
+{
+    i64 rowid;
+
+    if (!(delete->p2 & OPFLAG_ISUPDATE)) return false;
+    return (delete->p2 & OPFLAG_ISNOOP) ||
+           (c->isTable && footprint_rowid(c->uc.pCursor, &rowid) &&
+            rowid == v->aMem[delete->p3].u.i);
+}
+
+static void footprint_insert(struct footprint *f, const Vdbe *v, const Op *op,
+                             const VdbeCursor *c)
+{
+    const bool rewrites = f->rewritten == c;
+
+    if (rewrites) f->rewritten = NULL;
+    if (op->opcode == OP_IdxInsert) {
+        footprint_write_entry(f, c, &v->aMem[op->p3], op->p4.i, rewrites);
+    } else if (!(op->p5 & OPFLAG_ISNOOP)) {
+        if (rewrites) footprint_analyze(f, v);
+        footprint_write_row(f, footprint_tree(c), v->aMem[op->p3].u.i,
+                            rewrites ? f->changed : FOOTPRINT_ALL, rewrites);
+    }
 }
 
 static void footprint_delete(struct footprint *f, const VdbeCursor *c)
@@ -318,10 +367,10 @@ static void footprint_delete(struct footprint *f, const VdbeCursor *c)
     i64 rowid;
 
     if (!c->isTable)
-        footprint_write_entry(f, c, values,
-                              footprint_decode_entry(c->uc.pCursor, values));
+        footprint_write_entry(f, c, values, footprint_decode_entry(c->uc.pCursor, values),
+                              false);
     else if (footprint_rowid(c->uc.pCursor, &rowid))
-        footprint_write_row(f, c, rowid, FOOTPRINT_ALL, true);
+        footprint_write_row(f, footprint_tree(c), rowid, FOOTPRINT_ALL, true);
     else
         f->unbounded = true;
 }
@@ -340,29 +389,45 @@ static void footprint_probe(struct footprint *f, const Vdbe *v, const Op *op,
     n = MIN(n, footprint_width(c));
     for (int i = 0; i < n && op->opcode == OP_NoConflict; i++)
         if (values[i].flags & MEM_Null) return;
-    footprint_add(f, footprint_prefix(c, values, n), FOOTPRINT_EXISTS);
+    footprint_read_prefix(f, c, values, n, footprint_observed(f, v, op->p1));
 }
 
-/* A virtual table of main counts as one value. */
-static void footprint_virtual(struct footprint *f, const Vdbe *v,
-                              const sqlite3_vtab *instance, bool writes)
+/* The key of a writable virtual table of main, or 0. */
+static u64 footprint_virtual(const Vdbe *v, const sqlite3_vtab *instance)
 {
-    if (!instance || !instance->pModule->xUpdate) return;
+    if (!instance || !instance->pModule->xUpdate) return 0;
     for (HashElem *e = sqliteHashFirst(&v->db->aDb[0].pSchema->tblHash); e;
          e = sqliteHashNext(e)) {
         Table *table = sqliteHashData(e);
         const VTable *connected =
             IsVirtual(table) ? sqlite3GetVTable(v->db, table) : NULL;
 
-        if (!connected || connected->pVtab != instance) continue;
-        u64 key = row_bytes(table->zName, strlen(table->zName));
+        if (connected && connected->pVtab == instance)
+            return row_bytes(table->zName, strlen(table->zName));
+    }
+    return 0;
+}
 
-        if (writes)
-            footprint_write_prefix(f, key, FOOTPRINT_ALL, NULL);
-        else
-            footprint_add(f, key, FOOTPRINT_ALL);
+static void footprint_read_virtual(struct footprint *f, const Vdbe *v, const Op *op)
+{
+    const u64 key = footprint_virtual(v, v->apCsr[op->p1]->uc.pVCur->pVtab);
+
+    if (key) footprint_add(f, key, FOOTPRINT_ALL);
+}
+
+/* A generated rowid is not reserved, and depends on all rows. Only a trigger's is not reported. */
+static void footprint_write_virtual(struct footprint *f, const Vdbe *v, const Op *op)
+{
+    const u64 key = footprint_virtual(v, op->p4.pVtab->pVtab);
+    i64 rowid;
+
+    if (!key) return;
+    if (op->p2 > 1 && footprint_integer(&v->aMem[op->p3 + 1], &rowid)) {
+        footprint_write_row(f, key, rowid, FOOTPRINT_ALL, true);
         return;
     }
+    footprint_write_prefix(f, key, FOOTPRINT_ALL, NULL);
+    if (!v->pFrame) footprint_add(f, key, FOOTPRINT_ALL);
 }
 
 /* --- scans -------------------------------------------------------------------------- */
@@ -413,8 +478,7 @@ static void footprint_begin_scan(struct footprint *f, const Vdbe *v, const Op *o
     if (seeks && (c->isTable || !(c->uc.pCursor->hints & BTREE_SEEK_EQ))) n--;
     if (!c->isTable) n = MIN(n, footprint_width(c));
     struct footprint_access *a =
-        footprint_add(f, footprint_prefix(c, values, n),
-                      c->isTable ? footprint_observed(f, v, op->p1) : FOOTPRINT_EXISTS);
+        footprint_read_prefix(f, c, values, n, footprint_observed(f, v, op->p1));
 
     if (!a || (!c->isTable && n == footprint_width(c))) return;
     if (!c->isTable && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
@@ -446,13 +510,13 @@ static void footprint_move(struct footprint *f, const Vdbe *v, const Op *op,
     switch (op->opcode) {
     case OP_SeekRowid:
     case OP_NotExists:
-        footprint_add_row(f, c, sqlite3VdbeIntValue(&v->aMem[op->p3]),
-                          footprint_observed(f, v, op->p1));
+        footprint_read_row(f, footprint_tree(c), sqlite3VdbeIntValue(&v->aMem[op->p3]),
+                           footprint_observed(f, v, op->p1));
         break;
     case OP_Found:
     case OP_NotFound:
     case OP_NoConflict: footprint_probe(f, v, op, c); break;
-    case OP_Count: footprint_add(f, footprint_tree(c), FOOTPRINT_EXISTS); break;
+    case OP_Count: footprint_read_prefix(f, c, NULL, 0, FOOTPRINT_EXISTS); break;
     case OP_SeekLT:
     case OP_SeekLE:
     case OP_SeekGE:
@@ -465,7 +529,6 @@ static void footprint_move(struct footprint *f, const Vdbe *v, const Op *op,
 static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *op)
 {
     const VdbeCursor *c = v->apCsr[op->p1];
-    bool updates = op->p5 & OPFLAG_ISUPDATE;
     i64 rowid;
 
     if (!footprint_is_tracked(v, c)) return;
@@ -473,20 +536,20 @@ static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *o
     case OP_DeferredSeek:
         if (!c->nullRow && c->uc.pCursor->eState == CURSOR_VALID &&
             sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
-            footprint_add_row(f, v->apCsr[op->p3], rowid,
-                              footprint_observed(f, v, op->p3));
+            footprint_read_row(f, footprint_tree(v->apCsr[op->p3]), rowid,
+                               footprint_observed(f, v, op->p3));
         break;
     case OP_Insert:
-        footprint_write_row(f, c, v->aMem[op->p3].u.i,
-                            updates && footprint_knows_columns(f, v) ? f->changed
-                                                                     : FOOTPRINT_ALL,
-                            updates);
-        break;
+    case OP_IdxInsert: footprint_insert(f, v, op, c); break;
     case OP_Delete:
-        if (!(op->p2 & OPFLAG_ISNOOP)) footprint_delete(f, c);
+        if (footprint_keeps_key(v, op, c))
+            f->rewritten = c;
+        else if (!(op->p2 & OPFLAG_ISNOOP))
+            footprint_delete(f, c);
         break;
-    case OP_IdxInsert: footprint_write_entry(f, c, &v->aMem[op->p3], op->p4.i); break;
-    case OP_IdxDelete: footprint_write_entry(f, c, &v->aMem[op->p2], op->p3); break;
+    case OP_IdxDelete:
+        footprint_write_entry(f, c, &v->aMem[op->p2], op->p3, false);
+        break;
     default: footprint_move(f, v, op, c);
     }
 }
@@ -498,13 +561,11 @@ __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
     /* Nested statements belong to a virtual table, or to a schema change. */
     if (f->unbounded || v->db->nVdbeExec != 1) return;
     switch (op->opcode) {
-    case OP_Transaction: f->analyzed = false; break;
+    case OP_Transaction: f->analyzed = f->rewritten = NULL; break;
     case OP_SetCookie: f->unbounded = op->p1 == 0; break;
     case OP_Clear: f->unbounded = op->p2 == 0; break;
-    case OP_VUpdate: footprint_virtual(f, v, op->p4.pVtab->pVtab, true); break;
-    case OP_VFilter:
-        footprint_virtual(f, v, v->apCsr[op->p1]->uc.pVCur->pVtab, false);
-        break;
+    case OP_VUpdate: footprint_write_virtual(f, v, op); break;
+    case OP_VFilter: footprint_read_virtual(f, v, op); break;
     case OP_SeekScan: /* it may skip the seek that follows it */
         footprint_use_cursor(f, v, op + 1);
         break;
