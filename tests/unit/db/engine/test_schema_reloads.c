@@ -17,6 +17,8 @@ static const struct {
     {{"PRAGMA quick_check(f)", WORDS}, 10000000},
     {{WORDS, WORDS}, 0},
     {{"BEGIN", WORDS, "COMMIT"}, 0},
+    {{"SAVEPOINT s", WORDS, "RELEASE s"}, 0},
+    {{"BEGIN; " WORDS, "SAVEPOINT s; " WORDS "; RELEASE s", WORDS "; COMMIT"}, 0},
     {{"INSERT INTO r VALUES(NULL, 1, 2)", "BEGIN; " WORDS "; END", WORDS}, 0},
     {{"PRAGMA foreign_keys=ON", "UPDATE t1 SET a = 1 WHERE id = 1"}, 0},
     {{"PRAGMA recursive_triggers=OFF", "UPDATE t1 SET a = 1 WHERE id = 1"}, 0},
