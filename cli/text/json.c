@@ -1,37 +1,24 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/text/json.h"
 
-#include <errno.h>
+#include <math.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/json_lex.h"
 #include "core/base/text.h"
+#include "core/base/utf8.h"
 
-/*
- * jansson keeps integers of 64 bits and doubles, and text_real() prints a double in the
- * server's own form.  Only two kinds of literals would not survive: integers without
- * exponent outside 64 bits (the server writes 1e20 as 100000000000000000000) and "-0".
- * Both are doubles there, so they get a ".0" that makes them doubles here.
- */
-static bool json_needs_point(const char *digits, size_t len)
-{
-    char literal[24];
-    size_t sign = *digits == '-';
+enum { DEPTH_MAX = 2048 };
 
-    if (memchr(digits, '.', len) || memchr(digits, 'e', len) || memchr(digits, 'E', len))
-        return false;
-    if (len == 2 && memcmp(digits, "-0", 2) == 0) return true;
-    if (len - sign < 19) return false;
-    if (len - sign > 19) return true;
-    memcpy(literal, digits, len);
-    literal[len] = '\0';
-    errno = 0;
-    strtoll(literal, NULL, 10);
-    return errno == ERANGE;
-}
+/* jansson's parser reads a byte at a time, and refuses some numbers that the server writes. */
+struct json_reader {
+    char *at, *end; /* in a copy of the text, with a NUL at its end */
+    bool no_memory;
+};
 
-/* Infinity, as ?exact writes it, would be an error: jansson has no number for it. */
+/* Infinity, as ?exact writes it, becomes an object with that key: jansson has no number for it. */
 static const char *const INFINITIES[] = {"9e999", "-9e999"};
 
 static const char *json_find_infinity(const char *text, size_t len)
@@ -51,52 +38,125 @@ const char *json_infinity(const json_t *value)
     return json_find_infinity(key, strlen(key));
 }
 
-/* Copies text to out with those points added, and infinity as the object that
- * json_infinity() knows; leaves out empty when there is neither. */
-static void json_add_points(struct buf *out, const char *text, size_t len)
+static bool json_accept(struct json_reader *r, char c)
 {
-    size_t copied = 0;
+    json_lex_skip_space(&r->at, r->end);
+    if (*r->at != c) return false;
+    r->at++;
+    return true;
+}
 
-    for (size_t i = 0; i < len;) {
-        if (text[i] == '"') {
-            for (i++; i < len && text[i] != '"'; i++) i += text[i] == '\\';
-            i++;
-        } else if (text[i] == '-' || (text[i] >= '0' && text[i] <= '9')) {
-            size_t start = i;
-            while (i < len && text[i] && strchr("+-.0123456789eE", text[i])) i++;
-            const char *infinity = json_find_infinity(text + start, i - start);
-            if (!infinity && !json_needs_point(text + start, i - start)) continue;
-            buf_append(out, text + copied, (infinity ? start : i) - copied);
-            if (infinity)
-                buf_printf(out, "{\"%s\":null}", infinity);
-            else
-                buf_append_str(out, ".0");
-            copied = i;
-        } else {
-            i++;
-        }
+static json_t *json_allocated(struct json_reader *r, json_t *value)
+{
+    r->no_memory |= !value;
+    return value;
+}
+
+static json_t *json_read_literal(struct json_reader *r, const char *word, json_t *value)
+{
+    if (strncmp(r->at, word, strlen(word)) != 0) return NULL;
+    r->at += strlen(word);
+    return value;
+}
+
+/* "-0" and integers outside 64 bits are reals, which text_real() prints as the server does. */
+static json_t *json_read_number(struct json_reader *r)
+{
+    struct json_number number;
+    int64_t integer;
+
+    if (!json_lex_number(r->at, r->end, &number)) return NULL;
+    r->at += number.n;
+    if (json_number_as_int(&number, &integer) && (integer != 0 || *number.s != '-'))
+        return json_allocated(r, json_integer(integer));
+    double real = strtod(number.s, NULL);
+
+    return json_allocated(r, isinf(real) ? json_pack("{sn}", INFINITIES[real < 0])
+                                         : json_real(real));
+}
+
+static bool json_read_string(struct json_reader *r, char **text, size_t *len)
+{
+    json_lex_skip_space(&r->at, r->end);
+    return *r->at == '"' && json_lex_string(&r->at, r->end, text, len) == JSON_LEX_OK;
+}
+
+static json_t *json_read_value(struct json_reader *r, int depth);
+
+static bool json_read_member(struct json_reader *r, json_t *parent, int depth)
+{
+    char *key = NULL;
+    size_t len;
+
+    if (json_is_object(parent) &&
+        !(json_read_string(r, &key, &len) && json_accept(r, ':')))
+        return false;
+    json_t *value = json_read_value(r, depth);
+
+    if (!value) return false;
+    r->no_memory = (key ? json_object_set_new_nocheck(parent, key, value)
+                        : json_array_append_new(parent, value)) != 0;
+    return !r->no_memory;
+}
+
+/* Fills the empty array or object, or frees it. */
+static json_t *json_read_members(struct json_reader *r, json_t *parent, char closing,
+                                 int depth)
+{
+    bool ok = json_allocated(r, parent) && depth < DEPTH_MAX;
+
+    r->at++;
+    if (ok && json_accept(r, closing)) return parent;
+    while (ok && (ok = json_read_member(r, parent, depth + 1)) && json_accept(r, ','))
+        continue;
+    if (ok && json_accept(r, closing)) return parent;
+    json_decref(parent);
+    return NULL;
+}
+
+static json_t *json_read_value(struct json_reader *r, int depth)
+{
+    char *text;
+    size_t len;
+
+    json_lex_skip_space(&r->at, r->end);
+    switch (*r->at) {
+    case '\0': return NULL;
+    case '[': return json_read_members(r, json_array(), ']', depth);
+    case '{': return json_read_members(r, json_object(), '}', depth);
+    case 't': return json_read_literal(r, "true", json_true());
+    case 'f': return json_read_literal(r, "false", json_false());
+    case 'n': return json_read_literal(r, "null", json_null());
+    case '"':
+        if (!json_read_string(r, &text, &len)) return NULL;
+        return json_allocated(r, json_stringn_nocheck(text, len));
+    default: return json_read_number(r);
     }
-    if (copied > 0) buf_append(out, text + copied, len - copied);
 }
 
 enum err json_read(json_t **out, const char *text, size_t len, struct why *why)
 {
-    struct buf pointed;
-    json_error_t at;
-    enum err e;
+    char *copy = malloc(len + 1);
 
-    buf_init(&pointed, 0);
-    json_add_points(&pointed, text, len);
-    e = buf_error(&pointed);
-    if (e) return why_set(why, e, "out of memory");
-    if (pointed.len > 0) {
-        text = (const char *)pointed.data;
-        len = pointed.len;
+    *out = NULL;
+    if (!copy) return why_set(why, ERR_NOMEM, "out of memory");
+    if (len > 0) memcpy(copy, text, len);
+    copy[len] = '\0';
+    struct json_reader r = {.at = copy, .end = copy + len};
+    json_t *value = json_read_value(&r, 0);
+
+    json_lex_skip_space(&r.at, r.end);
+    size_t offset = (size_t)(r.at - copy);
+
+    free(copy);
+    if (value && offset == len) {
+        *out = value;
+        return ERR_OK;
     }
-    *out = json_loadb(text ? text : "", len, JSON_DECODE_ANY | JSON_ALLOW_NUL, &at);
-    buf_fini(&pointed);
-    if (!*out) return why_set(why, ERR_CORRUPT, "invalid JSON from server: %s", at.text);
-    return ERR_OK;
+    json_decref(value);
+    if (r.no_memory) return why_set(why, ERR_NOMEM, "out of memory");
+    return why_set(why, ERR_CORRUPT, "invalid JSON from server: at byte %zu of %zu",
+                   offset, len);
 }
 
 void json_mark_foreign(json_t *results, const char *text, size_t len)
@@ -104,6 +164,7 @@ void json_mark_foreign(json_t *results, const char *text, size_t len)
     size_t depth = 0, n = 0;
     bool quoted = false;
 
+    if (len == 0 || !memmem(text, len, "\\ufffd", 6)) return;
     for (size_t i = 0; i < len; i++) {
         if (text[i] == '\\') {
             if (depth > 1 && len - i >= 6 && memcmp(text + i, "\\ufffd", 6) == 0)
@@ -166,6 +227,12 @@ void json_append_string(struct buf *out, const char *s, size_t len)
 {
     buf_append_u8(out, '"');
     for (size_t i = 0; i < len; i++) {
+        const uint8_t *from = (const uint8_t *)s + i;
+        size_t plain =
+            (size_t)(bytes_plain_end(from, from + len - i, "\"\\<>&", 5) - from);
+
+        buf_append(out, from, plain);
+        if ((i += plain) == len) break;
         unsigned char c = (unsigned char)s[i];
         switch (c) {
         case '"': buf_append_str(out, "\\\""); break;

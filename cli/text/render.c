@@ -497,18 +497,12 @@ static void render_append_csv_field(struct table *t, const char *text, size_t le
     /* And U+FEFF at the beginning of a file for no part of a value. */
     quoted = quoted || (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0);
 
-    for (size_t i = 0; i < len && !quoted; i++)
-        quoted = text[i] && strchr(special, text[i]);
-    if (!quoted) {
+    for (; *special && len > 0 && !quoted; special++)
+        quoted = memchr(text, *special, len);
+    if (quoted)
+        sqltext_quote(out, '"', text, len);
+    else
         buf_append(out, text, len);
-        return;
-    }
-    buf_append_u8(out, '"');
-    for (size_t i = 0; i < len; i++) {
-        if (text[i] == '"') buf_append_u8(out, '"');
-        buf_append_u8(out, (uint8_t)text[i]);
-    }
-    buf_append_u8(out, '"');
 }
 
 /* Readers skip a blank line, and .import refuses a last row of bare separators. So such a row,

@@ -64,8 +64,11 @@ static void digits_in_strings_are_left_alone(void **state)
 
 static void what_is_not_json_is_refused(void **state)
 {
-    static const char *const rows[] = {"",    "{",      "[1,]",  "nonsense",
-                                       "[-]", "\"open", "[\"a\\"};
+    static const char *const rows[] = {
+        "",       "{",        "[1,]",    "nonsense", "[-]",        "\"open",
+        "[\"a\\", "[1 2]",    "[1]]",    "[01]",     "1.",         "1e",
+        "nullx",  "tru",      "{\"a\"}", "{\"a\":}", "{\"a\":1,}", "{1:2}",
+        "[1}",    "\"\xff\"", "\"\n\"",  "\"\\u12\""};
 
     (void)state;
     for (size_t i = 0; i < COUNT(rows); i++) {
@@ -80,12 +83,47 @@ static void what_is_not_json_is_refused(void **state)
     }
 }
 
+static void documents_are_read_as_jansson_reads_them(void **state)
+{
+    static const char *const rows[] = {
+        " { \"a\" : [ 1 , -2.5e3 , true , false , null ] ,\r\n\t\"b\" : { } , \"\" : [ ] "
+        "} ",
+        "{\"a\":1,\"a\":2,\"\\u00e9\\n\":[[],[[0]]]}",
+        "[\"\",\"a\\u0000b\",\"\\ud83d\\ude00 \xc3\xa9 \\\"\\\\\\/\\b\\f\\n\\r\\t\"]",
+        "[9223372036854775807,-9223372036854775808,1e-400,1E+2]"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        json_t *json = NULL, *expected = json_loads(rows[i], JSON_ALLOW_NUL, NULL);
+
+        assert_int_equal(json_read(&json, rows[i], strlen(rows[i]), NULL), ERR_OK);
+        assert_true(json_equal(json, expected));
+        json_decref(json);
+        json_decref(expected);
+        for (size_t len = 0; len + 1 < strlen(rows[i]); len++)
+            assert_int_equal(json_read(&json, rows[i], len, NULL), ERR_CORRUPT);
+    }
+}
+
+static void endless_nesting_is_refused(void **state)
+{
+    static char text[1000000];
+    json_t *json = NULL;
+
+    (void)state;
+    memset(text, '[', sizeof text / 2);
+    memset(text + sizeof text / 2, ']', sizeof text / 2);
+    assert_int_equal(json_read(&json, text, sizeof text, NULL), ERR_CORRUPT);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(numbers_come_out_as_they_went_in),
         cmocka_unit_test(digits_in_strings_are_left_alone),
         cmocka_unit_test(what_is_not_json_is_refused),
+        cmocka_unit_test(documents_are_read_as_jansson_reads_them),
+        cmocka_unit_test(endless_nesting_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
