@@ -11,7 +11,7 @@ import slow_links
 import steady
 from nodes import BIN, ROOT
 
-from . import application, rates
+from . import application, postgres, rates
 from .results import BASELINE, ON_DISK, OURS, POSTGRES, RQLITE, SQLITE, Row
 from .run import Run, children_cpu, interleave, output, series, verify
 from .statements import FTS_TABLE, READS, TABLE, Shell, fill, time_reads
@@ -28,6 +28,7 @@ SMALL_WRITES = {
     "`INSERT` with `db_timeout`": ("?db_timeout=5s", ["INSERT INTO t1(a) VALUES(1)"]),
     "Two FTS5 inserts": ("", [WORDS, WORDS]),
     "`BEGIN`, an FTS5 insert and `COMMIT`": ("", ["BEGIN", WORDS, "COMMIT"]),
+    "`SAVEPOINT`, an FTS5 insert and `RELEASE`": ("", ["SAVEPOINT s", WORDS, "RELEASE s"]),
     "`PRAGMA foreign_keys` and an `UPDATE`": ("", ["PRAGMA foreign_keys=ON", "UPDATE t1 SET a = 1 WHERE id = 1"]),
 }
 
@@ -62,7 +63,7 @@ def small_writes(run: Run) -> None:
                     nodes[system].post("/db/execute" + parameters, statements)
                 row.record(system, 1000 * (nodes[system].cpu() - before) / repeats)
         for system, node in nodes.items():
-            verify(f"FTS5 rows in {system}", node.value("SELECT count(*) FROM f('a')"), 1 + 3 * repeats * run.rounds)
+            verify(f"FTS5 rows in {system}", node.value("SELECT count(*) FROM f('a')"), 1 + 4 * repeats * run.rounds)
 
 
 def distant_reads(run: Run) -> None:
@@ -92,13 +93,19 @@ def lone_transaction(run: Run) -> None:
             row.record(system, sample["server_cpu_us"])
 
 
-def shell_script(run: Run) -> None:
-    """Only the shell's process counts. The baseline's shell is the one beside its server."""
-    count = run.scaled(100_000)
-    row = run.add(Row(f"The shell, for a dump of {count:,} rows", "CPU ms", SQLITE))
+def shells_of(run: Run) -> dict[str, Path]:
+    """The baseline's shell is the one beside its server."""
     shells = {OURS: Path(BIN, "rqlite")}
     if BASELINE in run.binaries and (beside := Path(run.binaries[BASELINE]).with_name("rqlite")).exists():
         shells[BASELINE] = beside
+    return shells
+
+
+def shell_script(run: Run) -> None:
+    """Only the shell's process counts."""
+    count = run.scaled(100_000)
+    row = run.add(Row(f"The shell, for a dump of {count:,} rows", "CPU ms", SQLITE))
+    shells = shells_of(run)
     script = run.directory / "dump.sql"
     script.write_text(Shell(Path(":memory:")).value(TABLE, fill(count), ".dump") + "\n")
     for system in interleave([*shells, SQLITE], run.rounds):
@@ -110,6 +117,32 @@ def shell_script(run: Run) -> None:
             row.record(system, 1000 * (children_cpu() - before))
             verify(f"rows in {system}", db.value("SELECT count(*) FROM t"), count)
     script.unlink()
+
+
+def shell_export(run: Run) -> None:
+    """The CPU of the client and the server together, beside psql's \\copy. Both write the same file."""
+    count, shells = run.scaled(200_000), shells_of(run)
+    row = run.add(Row(f"The shell and the server, for a CSV export of {count:,} rows", "CPU ms", POSTGRES))
+    setup = ["CREATE TABLE t(id INTEGER PRIMARY KEY, k INTEGER, body TEXT)",
+             series(count) + "INSERT INTO t SELECT i, i % 1009 * 7919, 'some text of row ' || i FROM n"]
+    expected = "".join(f"{i},{i % 1009 * 7919},some text of row {i}\n" for i in range(1, count + 1))
+    with run.scratch() as scratch, postgres.running(run.directory, setup=[*setup, "VACUUM t"]) as peer:
+        file = Path(scratch, "export.csv")
+        nodes = {system: run.node(system, scratch) for system in shells}
+        for node in nodes.values():
+            node.post("/db/execute", setup)
+            node.settle()
+        for system in interleave([*nodes, POSTGRES], run.rounds):
+            server = nodes.get(system, peer)
+            before = server.cpu() + children_cpu()
+            if system == POSTGRES:
+                peer.value(f"\\copy t to '{file}' csv")
+            else:
+                output(shells[system], "-p", nodes[system].http, env=os.environ | {"HOME": scratch},
+                       input=f".mode csv\n.headers off\n.once '{file}'\nSELECT * FROM t;\n")
+            row.record(system, 1000 * (server.cpu() + children_cpu() - before))
+            verify(f"the export of {system}", file.read_text() == expected, True)
+            file.unlink()
 
 
 def add_field(run: Run) -> None:
@@ -153,5 +186,5 @@ def steady_on_disk(run: Run) -> None:
 
 
 WORKLOADS = {"avoidable-rereads": rereads, "avoidable-small-writes": small_writes, "avoidable-distant-reads": distant_reads,
-             "avoidable-transaction": lone_transaction, "avoidable-shell": shell_script, "avoidable-add-field": add_field,
-             "avoidable-steady": steady_on_disk}
+             "avoidable-transaction": lone_transaction, "avoidable-shell": shell_script, "avoidable-export": shell_export,
+             "avoidable-add-field": add_field, "avoidable-steady": steady_on_disk}
