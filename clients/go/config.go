@@ -46,11 +46,12 @@ type Config struct {
 	FreshnessStrict  bool          // also require the writes of that age
 	Settings         string        // initial PRAGMA settings, such as "foreign_keys=1"
 	Immediate        bool          // transactions take the write lease
-	BusyTimeout      time.Duration // wait for the lease; 0 for the server's default, negative for none
+	BusyTimeout      time.Duration // wait for the lease or a row lock; 0 for the server's default, negative for none
 	StatementTimeout time.Duration // limit on SQL execution; 0 for the server's
 	ConnectTimeout   time.Duration // per host; 5 s by default
 	RetryTimeout     time.Duration // from the first failure; 30 s by default, negative for no retries
 	Concurrent       bool          // transactions that start with a write do not wait their turn, and may conflict
+	Locking          bool          // transactions take row locks, unless they take the write lease
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
 	// Reads outside transactions go to the first host, and everything else to the leader.
@@ -90,6 +91,7 @@ type (
 	levelKey      struct{}
 	immediateKey  struct{}
 	concurrentKey struct{}
+	retryKey      struct{}
 )
 
 // WithLevel overrides the read consistency level of a query or transaction.
@@ -181,6 +183,8 @@ func (c *Config) set(name string, options url.Values) (err error) {
 	case "concurrent":
 		c.Concurrent, err = parseBool(value)
 		c.declined.concurrent = !c.Concurrent
+	case "locking":
+		c.Locking, err = parseBool(value)
 	case "transaction_temp":
 		c.TransactionTemp, err = parseBool(value)
 		c.declined.transactionTemp = !c.TransactionTemp

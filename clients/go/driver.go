@@ -97,6 +97,7 @@ const transactAttempts = 10
 
 // Transact runs work in an optimistic transaction and commits it. After a conflict
 // it runs work again under the write lease, up to ten times in all.
+// With Config.Locking, every attempt takes row locks instead.
 func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
 	ctx = context.WithValue(ctx, concurrentKey{}, true)
 	for attempt := 1; ; attempt++ {
@@ -105,7 +106,7 @@ func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
 			return err
 		}
 		backoff(ctx, attempt)
-		ctx = WithImmediate(ctx)
+		ctx = context.WithValue(ctx, retryKey{}, true)
 	}
 }
 

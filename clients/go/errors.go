@@ -18,7 +18,7 @@ var (
 	ErrConstraint = errors.New("constraint violation")
 	// ErrConflict means that nothing of the transaction was applied. Retry all of it.
 	ErrConflict = errors.New("transaction conflict")
-	// ErrLocked means that the wait for the write lease timed out.
+	// ErrLocked means that the wait for the write lease or a row lock timed out, or NOWAIT found a lock.
 	ErrLocked = errors.New("database is locked")
 	// ErrUnavailable means that no node completed the request. Nothing was applied.
 	ErrUnavailable = errors.New("nothing was applied")

@@ -31,7 +31,8 @@ SENT = {
     "freshness": {"freshness_ms": 90_000},
     "freshness_strict": {"freshness_strict": True},
     "foreign_keys": {"settings": "foreign_keys=1"},
-    "immediate": {"immediate": True},
+    "immediate": {"begin": "BEGIN IMMEDIATE"},
+    "locking": {"begin": "BEGIN LOCKING"},
     "concurrent": {"concurrent": True},
     "busy_timeout": {"busy_timeout_ms": 2000},
     "transaction_temp": {"transaction_temp": True},
@@ -39,7 +40,7 @@ SENT = {
     # These change nothing while one node responds, or without a user.
     **{name: {} for name in ("password", "local_reads", "connect_timeout", "retry_timeout", "any_cluster")},
 }
-FIELDS = "level", "freshness_ms", "freshness_strict", "concurrent", "busy_timeout_ms", "transaction_temp", "db_timeout_ms"
+FIELDS = "level", "freshness_ms", "freshness_strict", "concurrent", "busy_timeout_ms", "transaction_temp", "db_timeout_ms", "heartbeat"
 
 
 class Recorder(grpc.GenericRpcHandler):
@@ -65,7 +66,7 @@ class Recorder(grpc.GenericRpcHandler):
         assert transact(f"rqlited://{login}{self.address}?{query}") == "ok", query
         first = next(request for request in self.requests if any(statement.sql.startswith("BEGIN") for statement in request.statements))
         return {"login": self.login, "settings": max(request.settings for request in self.requests),
-                "immediate": "IMMEDIATE" in first.statements[0].sql, **{name: getattr(first, name) for name in FIELDS}}
+                "begin": first.statements[0].sql.strip(), **{name: getattr(first, name) for name in FIELDS}}
 
 
 @pytest.fixture
@@ -122,7 +123,8 @@ def test_defaults_and_examples_reach_the_node(transact, recorder):
     assert recorder.observe(transact, "&".join(f"{name}={default}" for name, (default, _) in TABLE.items() if default)) == plain
     for name, changes in SENT.items():
         assert recorder.observe(transact, f"{name}={TABLE[name][1]}") == plain | changes, name
-    for query, changes in {"busy_timeout=2000": SENT["busy_timeout"], "concurrent=on": SENT["concurrent"], "concurrent=1&concurrent=0": {}}.items():
+    for query, changes in {"busy_timeout=2000": SENT["busy_timeout"], "concurrent=on": SENT["concurrent"], "concurrent=1&concurrent=0": {},
+                           "immediate=1&locking=1": SENT["immediate"]}.items():
         assert recorder.observe(transact, query) == plain | changes, query
     for login, query in ("app:p%40ss@", ""), ("app@", "password=p%40ss"), ("a:b@", "user=app&password=p%40ss"):
         assert recorder.observe(transact, query, login)["login"] == "app:p@ss"

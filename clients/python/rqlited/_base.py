@@ -110,12 +110,14 @@ class BaseConnection:
             await self._rollback()
 
     async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int) -> T:
-        begin = "BEGIN IMMEDIATE" if self._options.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else "BEGIN CONCURRENT"
+        # A holder of the lease ignores row locks, and would make other transactions conflict.
+        again = "BEGIN LOCKING" if self._options.locks_rows() else "BEGIN IMMEDIATE"
+        begin = again if self._options.takes_lease() or self._options.locking else "BEGIN CONCURRENT"
         for attempt in range(attempts - 1):
             try:
                 return await self._transact_once(work, begin)
             except (errors.TransactionConflict, errors.DatabaseLocked):
-                begin = "BEGIN IMMEDIATE"
+                begin = again
                 await self._transport.sleep(backoff(attempt))
         return await self._transact_once(work, begin)
 

@@ -102,7 +102,7 @@ class Connection(BaseConnection):
         return _PlainView.dump(self, self._run, options)
 
     def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
-        """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease."""
+        """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease, or with row locks."""
         results: list[T] = []
 
         async def attempt() -> None:

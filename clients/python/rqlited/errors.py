@@ -8,7 +8,7 @@ class TransactionConflict(sqlite3.OperationalError):
 
 
 class DatabaseLocked(sqlite3.OperationalError):
-    """BEGIN IMMEDIATE timed out. No transaction was opened."""
+    """The wait for the write lease or a row lock timed out, or NOWAIT found a lock. The statement did not run."""
 
 
 class Unavailable(sqlite3.OperationalError):

@@ -7,16 +7,21 @@ from typing import Any, Callable, Coroutine
 
 from sqlalchemy import __version__, event, exc, pool, util
 from sqlalchemy.dialects import registry
-from sqlalchemy.dialects.sqlite.base import SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
 
 import rqlited
 
-from . import _options
+from . import _options, _sql
 from ._transport import Transport
 from ._values import Parameters
 
 if int(__version__.split(".")[0]) < 2:
     raise ImportError(f"the dialect rqlited:// needs SQLAlchemy 2.0 or later, but {__version__} is installed; upgrade it")
+
+
+class _Compiler(SQLiteCompiler):
+    def for_update_clause(self, select: Any, **_: Any) -> str:
+        return " " + _sql.for_update(select._for_update_arg.nowait)
 
 
 class _ExecutionContext(SQLiteExecutionContext):
@@ -59,6 +64,7 @@ class Dialect(SQLiteDialect):
     default_paramstyle = "qmark"
     execution_ctx_cls = _ExecutionContext
     returns_native_bytes = True
+    statement_compiler = _Compiler
     supports_server_side_cursors = True
     supports_statement_cache = True
 

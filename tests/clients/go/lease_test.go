@@ -4,6 +4,7 @@ package app
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
@@ -102,4 +103,31 @@ func awaitActivity(text string, listed bool) {
 func TestOptionsWithoutEffectStayValid(t *testing.T) {
 	is(t, open("?keep_lease=true&interrupt=true").Ping(), nil)
 	is(t, sql.OpenDB(rqlited.NewConnector(rqlited.Config{Hosts: []string{*address}, KeepLease: true, Interrupt: true})).Ping(), nil)
+}
+
+func TestRowLocks(t *testing.T) {
+	db := open("?locking=true&busy_timeout=1ms")
+	db.MustExec("INSERT INTO t (id, v) VALUES (1, 1), (2, 2)")
+	holder, other := db.MustBegin(), db.MustBegin()
+	holder.MustExec("SELECT v FROM t WHERE id = 1 /* FOR UPDATE */")
+	other.MustExec("UPDATE t SET v = 20 WHERE id = 2")
+	for _, hint := range []string{"FOR UPDATE NOWAIT", "FOR UPDATE"} { // only the timeout ends the transaction
+		if _, err := other.Exec("SELECT v FROM t WHERE id = 1 /* " + hint + " */"); !errors.Is(err, rqlited.ErrLocked) {
+			t.Fatalf("%s: %v", hint, err)
+		}
+	}
+	if errorOf(other.Exec("UPDATE t SET v = 30 WHERE id = 2")) == nil || other.Commit() == nil {
+		t.Fatal("the transaction outlasted its timeout")
+	}
+	attempts := 0
+	err := rqlited.Transact(ctx, db.DB, func(tx *sql.Tx) error {
+		if attempts++; attempts == 3 { // under the lease, the second would have succeeded
+			holder.Rollback()
+		}
+		return errorOf(tx.Exec("UPDATE t SET v = 10 WHERE id = 1"))
+	})
+	var sum int
+	if db.Get(&sum, "SELECT sum(v) FROM t"); err != nil || attempts != 3 || sum != 12 {
+		t.Fatalf("%d attempts, sum %d: %v", attempts, sum, err)
+	}
 }

@@ -239,9 +239,13 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
       throw new BatchUpdateException(
           "a batch cannot hold a query; nothing was run", "HY010", new int[0]);
     }
-    try (Reply reply = run(commands, Long.MAX_VALUE)) {
-      long[] counts = new long[reply.counts().size()];
-      Arrays.setAll(counts, i -> count(commands.get(i), reply, i));
+    MergedInserts merged =
+        connection.config.mergeInserts && !keysRequested ? MergedInserts.of(commands) : null;
+    try (Reply reply = run(merged == null ? commands : merged.commands(), Long.MAX_VALUE)) {
+      long[] counts = merged == null ? counts(commands, reply) : merged.counts(reply);
+      if (merged != null) {
+        keys = null; // only the last row of each statement has a known key
+      }
       SQLException error = reply.error();
       if (error != null) {
         var failure =
@@ -250,9 +254,17 @@ public class RqlitedStatement extends SelfWrapper implements Statement {
         failure.setNextException(error);
         throw failure;
       }
-      keys.takeRows();
+      if (keys != null) {
+        keys.takeRows();
+      }
       return counts;
     }
+  }
+
+  private static long[] counts(List<Command> commands, Reply reply) {
+    long[] counts = new long[reply.counts().size()];
+    Arrays.setAll(counts, i -> count(commands.get(i), reply, i));
+    return counts;
   }
 
   @Override

@@ -40,7 +40,8 @@ public final class Transactions {
   /**
    * Runs work in an optimistic transaction, commits, and returns its result. After a conflict, it
    * runs work again under the write lease, up to ten times in all. Any other failure is thrown
-   * after a rollback, so an unknown outcome is never repeated.
+   * after a rollback, so an unknown outcome is never repeated. With the option locking, every
+   * attempt takes row locks instead.
    */
   public static <T> T transact(Connection connection, Work<T> work) throws SQLException {
     Session session = connection.unwrap(RqlitedConnection.class).session;

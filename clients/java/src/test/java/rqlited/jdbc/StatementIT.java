@@ -26,6 +26,7 @@ import java.sql.SQLException;
 import java.sql.SQLFeatureNotSupportedException;
 import java.sql.Statement;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Random;
 import javax.sql.rowset.RowSetProvider;
@@ -51,6 +52,62 @@ class StatementIT extends SingleNode {
       assertEquals(List.of(1, 2), column(insert.getGeneratedKeys(), "last_insert_rowid()"));
       assertEquals(before + 1, relay.requests.get());
       assertEquals("7,8", stored());
+    }
+  }
+
+  private static PreparedStatement batch(PreparedStatement insert, int from, int to)
+      throws SQLException {
+    for (int value = from; value < to; value++) {
+      insert.setInt(1, value);
+      insert.addBatch();
+    }
+    return insert;
+  }
+
+  @Test
+  void mergedBatchCountsOnlyTheRowsThatItStored() throws Exception {
+    try (Connection own = node.connect("merge_inserts=true");
+        PreparedStatement insert = own.prepareStatement("insert into t values (null, ?);")) {
+      assertEquals(299, Arrays.stream(batch(insert, 1, 300).executeBatch()).sum());
+      assertFalse(insert.getGeneratedKeys().next());
+      assertEquals(299, scalar(other, "SELECT count(*) FROM t WHERE id = v"));
+      SQLException failure = assertState("23505", batch(insert, -5, 2)::executeBatch);
+      assertEquals(6, ((BatchUpdateException) failure).getUpdateCounts().length);
+      failure = assertState("23505", batch(insert, -8, -4)::executeBatch);
+      assertEquals(0, ((BatchUpdateException) failure).getUpdateCounts().length);
+      assertEquals(305, scalar(other, "SELECT count(*) FROM t"));
+    }
+  }
+
+  @Test
+  void batchWithKeysOrFurtherClausesIsNotMerged() throws Exception {
+    String sql = "INSERT INTO t (v) VALUES (?)";
+    try (Connection own = node.connect("merge_inserts=true");
+        PreparedStatement keyed = own.prepareStatement(sql, Statement.RETURN_GENERATED_KEYS);
+        PreparedStatement upsert = own.prepareStatement(sql + " ON CONFLICT DO NOTHING")) {
+      batch(keyed, 1, 3).executeBatch();
+      assertEquals(List.of(1, 2), column(keyed.getGeneratedKeys(), "last_insert_rowid()"));
+      assertArrayEquals(new int[] {0, 1}, batch(upsert, 2, 4).executeBatch());
+    }
+  }
+
+  @Test
+  void rowLocksFailOnlyTheStatementAtNowaitAndTheTransactionAtATimeout() throws Exception {
+    exec(db, "INSERT INTO t VALUES (1, 1), (2, 2)");
+    try (Connection holder = node.connect("locking=true");
+        Connection own = node.connect("locking=true&busy_timeout=1")) {
+      holder.setAutoCommit(false);
+      own.setAutoCommit(false);
+      scalar(holder, "SELECT v FROM t WHERE id = 1 /* FOR UPDATE */");
+      exec(own, "UPDATE t SET v = 20 WHERE id = 2");
+      assertState(
+          "40001", () -> scalar(own, "SELECT v FROM t WHERE id = 1 /* FOR UPDATE NOWAIT */"));
+      own.commit();
+      exec(own, "UPDATE t SET v = 30 WHERE id = 2");
+      assertState("40001", () -> exec(own, "UPDATE t SET v = 10 WHERE id = 1"));
+      assertThrows(SQLException.class, () -> insert(own, 40));
+      assertThrows(SQLException.class, own::commit);
+      assertEquals("1,20", stored());
     }
   }
 

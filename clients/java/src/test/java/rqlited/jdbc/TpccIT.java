@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.sql.Connection;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Test;
@@ -24,6 +25,9 @@ class TpccIT {
           11, "UPDATE customer SET deliveries = deliveries + 1",
           12, "UPDATE customer SET ytd = 0");
 
+  private static final List<String> OPTIONS =
+      List.of("", "", "concurrent=true", "concurrent=true", "locking=true&merge_inserts=true");
+
   @Test
   void concurrentTransactionsKeepTheConsistencyConditions() throws Exception {
     TpccDatabase database = new TpccDatabase(2, 200, 30);
@@ -33,9 +37,9 @@ class TpccIT {
         Connection db = node.connect("")) {
       database.load(db);
       Fixtures.inParallel(
-          4,
+          OPTIONS.size(),
           number -> {
-            try (Connection own = node.connect("concurrent=" + (number < 2))) {
+            try (Connection own = node.connect(OPTIONS.get(number))) {
               TpccTerminal terminal = new TpccTerminal(own, database, number, number);
               for (int i = 0; i < 40; i++) {
                 terminal.transact();

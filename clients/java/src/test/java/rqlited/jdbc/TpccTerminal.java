@@ -339,7 +339,7 @@ final class TpccTerminal {
   private PreparedStatement bind(String sql, Object... values) throws SQLException {
     PreparedStatement statement = statements.get(sql);
     if (statement == null) {
-      statement = db.prepareStatement(locksRows ? sql : sql.replace(LOCK, ""));
+      statement = db.prepareStatement(locksRows ? sql : sql.replace(LOCK, " /* FOR UPDATE */"));
       statements.put(sql, statement);
     }
     for (int i = 0; i < values.length; i++) {

@@ -40,6 +40,8 @@ public final class Config {
   final Tls tls; // null for clear text
   final boolean readOnly;
   final boolean immediate;
+  final boolean locking;
+  public final boolean mergeInserts;
   final boolean localReads;
   final boolean anyCluster;
   final int connectTimeoutMs;
@@ -82,6 +84,8 @@ public final class Config {
         flag(Option.IMMEDIATE)
             | !choice(Option.TRANSACTION_MODE, "deferred", "immediate", "exclusive")
                 .equals("deferred");
+    locking = flag(Option.LOCKING) && !immediate;
+    mergeInserts = flag(Option.MERGE_INSERTS);
     localReads = flag(Option.LOCAL_READS);
     anyCluster = flagOrEnvironment(Option.ANY_CLUSTER);
     connectTimeoutMs = millis(Option.CONNECT_TIMEOUT);

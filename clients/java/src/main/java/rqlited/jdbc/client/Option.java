@@ -20,6 +20,8 @@ public enum Option {
   ANY_CLUSTER("false"),
   IMMEDIATE("false"),
   CONCURRENT("false"),
+  LOCKING("false"),
+  MERGE_INSERTS("false"),
   TRANSACTION_TEMP("false"),
   BUSY_TIMEOUT(""),
   STATEMENT_TIMEOUT("0"),

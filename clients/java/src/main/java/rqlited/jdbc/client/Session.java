@@ -23,6 +23,7 @@ public final class Session {
   private static final int READ_AHEAD_MS = 1000;
   private static final Command BEGIN = Command.of("BEGIN");
   private static final Command BEGIN_IMMEDIATE = Command.of("BEGIN IMMEDIATE");
+  private static final Command BEGIN_LOCKING = Command.of("BEGIN LOCKING");
   private static final Command COMMIT = Command.of("COMMIT");
   private static final Command ROLLBACK = Command.of("ROLLBACK");
 
@@ -78,7 +79,7 @@ public final class Session {
   private volatile Writes writes = Writes.NONE;
   private volatile Locking locking = Locking.CONFIGURED;
   private volatile Cancellation heartbeat = new Cancellation(0, 0);
-  private boolean mayHoldLease;
+  private boolean mayHoldLocks;
   private boolean tickScheduled;
   private long usedAtMs;
   private volatile boolean readOnly;
@@ -138,8 +139,8 @@ public final class Session {
     }
     Command begin = null;
     if (phase == Phase.PENDING) {
-      mayHoldLease = wantsLease();
-      begin = mayHoldLease ? BEGIN_IMMEDIATE : BEGIN;
+      begin = wantsLease() ? BEGIN_IMMEDIATE : wantsRowLocks() ? BEGIN_LOCKING : BEGIN;
+      mayHoldLocks = begin != BEGIN;
     } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
       request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
     }
@@ -148,8 +149,14 @@ public final class Session {
     return reply;
   }
 
+  private boolean wantsRowLocks() {
+    return config.locking && !isReadOnly();
+  }
+
+  /** A holder of the lease ignores row locks, so with those not even a retry takes it. */
   private boolean wantsLease() {
     return !isReadOnly()
+        && !config.locking
         && (locking == Locking.CONFIGURED ? config.immediate : locking == Locking.LEASE);
   }
 
@@ -474,7 +481,7 @@ public final class Session {
       mayCommit |= command.sql().mayCommit(open);
       begins |= command.sql().mayBegin();
     }
-    mayHoldLease |= begins;
+    mayHoldLocks |= begins;
     if (begin != null) {
       commands = new ArrayList<>(commands);
       commands.add(0, begin);
@@ -547,7 +554,7 @@ public final class Session {
       return;
     }
     Request request = new Request(request().build(), ROLLBACK);
-    if (state.getReadOnly() && !mayHoldLease && !abort) {
+    if (state.getReadOnly() && !mayHoldLocks && !abort) {
       // It has no effect that a later request could miss.
       transport.post(request, cleanupLimit(limit));
     } else {
