@@ -6,6 +6,7 @@ from conftest import PATIENCE
 from django_fixtures import django, url  # noqa: F401 (fixture)
 
 QUICK = "aggregation basic dates datetimes get_or_create transaction_hooks transactions"
+LOCKING = "get_or_create select_for_update transaction_hooks transactions"
 # Small groups, because each transaction copies the schema of all their models.
 OTHERS = [
     "aggregation_regress annotations bulk_create composite_pk custom_columns custom_lookups custom_managers custom_methods custom_pk",
@@ -37,18 +38,24 @@ EXCLUDED = {
     "they expect BEGIN instead of BEGIN IMMEDIATE": """
         backends.base.test_base.DatabaseWrapperLoggingTests.test_commit_debug_log
         backends.sqlite.tests.TestTransactionMode.test_default_transaction_mode""",
+    "it expects FOR UPDATE as a clause instead of a comment": "select_for_update.tests.SelectForUpdateTests.test_for_update_after_from",
+    "it expects that select_for_update() does not lock an absent row":
+        "get_or_create.tests.UpdateOrCreateTransactionTests.test_creation_in_transaction",
     "it counts protobuf's descriptors as leaked objects": "select_related.tests.SelectRelatedTests.test_select_related_memory_leak",
     "it expects a probe for JSON functions, which every server has":
         "backends.sqlite.test_features.FeaturesTests.test_supports_json_field_operational_error",
 }
 
 
-@pytest.mark.parametrize("modules", [QUICK, *(pytest.param(group, marks=pytest.mark.soak) for group in OTHERS)],
-                         ids=lambda group: group.split()[0])
-def test_djangos_tests_pass(django, make_node, modules):
+@pytest.mark.parametrize("modules, mode", [
+    (QUICK, ""), *(pytest.param(group, "", marks=pytest.mark.soak) for group in OTHERS),
+    *(pytest.param(group, "LOCKING", marks=pytest.mark.soak) for group in (LOCKING, "aggregation basic dates datetimes", *OTHERS)),
+], ids=lambda words: words.partition(" ")[0] or "default")
+def test_djangos_tests_pass(django, make_node, modules, mode):
     production, default, other = (make_node().start() for _ in range(3))
     report = django.run(django.tests / "runtests.py", "--settings=backend_suite_settings", "--noinput", "--parallel=1", *modules.split(),
-                        status=None, timeout=20 * PATIENCE, PRODUCTION_URL=url(production), DEFAULT_URL=url(default), OTHER_URL=url(other))
+                        status=None, timeout=20 * PATIENCE, TRANSACTION_MODE=mode,
+                        PRODUCTION_URL=url(production), DEFAULT_URL=url(default), OTHER_URL=url(other))
     print(report)
     failed = set(re.findall(r"^(?:ERROR|FAIL|UNEXPECTED SUCCESS): \w+ \(([\w.]+)\)", report, re.M))
     assert re.search(r"^Ran \d{3,} tests", report, re.M)

@@ -1,7 +1,8 @@
 """Settings for Django's own tests on the backend rqlited.django."""
 import os
 
-DATABASES = {alias: {"ENGINE": "rqlited.django", "NAME": os.environ["PRODUCTION_URL"], "TEST": {"NAME": os.environ[variable]}}
+DATABASES = {alias: {"ENGINE": "rqlited.django", "NAME": os.environ["PRODUCTION_URL"], "TEST": {"NAME": os.environ[variable]},
+                     "OPTIONS": {"transaction_mode": os.environ.get("TRANSACTION_MODE") or None}}
              for alias, variable in (("default", "DEFAULT_URL"), ("other", "OTHER_URL"))}
 SECRET_KEY = "test"
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]

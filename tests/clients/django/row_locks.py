@@ -1,0 +1,140 @@
+"""Checks the transaction mode LOCKING beside a second client: row_locks.py URL"""
+import sys
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+
+import django
+import rqlited
+from django.conf import settings
+from django.db import IntegrityError, OperationalError, connection, connections, models, transaction
+from django.db.models import F
+
+URL = sys.argv.pop()
+DATABASE = {"ENGINE": "rqlited.django", "NAME": URL, "OPTIONS": {"transaction_mode": "LOCKING"}}
+settings.configure(DATABASES={"default": DATABASE, "impatient": DATABASE | {"NAME": URL + "?busy_timeout=1ms"}})
+django.setup()
+
+
+class Account(models.Model):
+    id = models.IntegerField(primary_key=True)
+    n = models.IntegerField(default=0)
+
+    class Meta:
+        app_label = "bank"
+
+
+def add(key, alias="default"):
+    Account.objects.using(alias).filter(pk=key).update(n=F("n") + 1)
+
+
+class RowLocks(unittest.TestCase):
+    def setUp(self):
+        Account.objects.all().delete()
+        Account.objects.bulk_create(Account(key) for key in (1, 2))
+        self.other = rqlited.connect(URL, locking=True, timeout=0)
+        self.addCleanup(self.other.close)
+
+    def lock(self, key):
+        self.other.execute("SELECT n FROM bank_account WHERE id = ? /* FOR UPDATE */", [key])
+
+    def assert_stored(self, *values):
+        self.assertEqual([n for n, in self.other.execute("SELECT n FROM bank_account ORDER BY id")], list(values))
+
+    def test_writers_of_one_row_neither_fail_nor_lose_an_update(self):
+        def work(kind):
+            for _ in range(10):
+                if kind == "alone":
+                    add(1)
+                elif kind == "many":
+                    connection.cursor().executemany("UPDATE bank_account SET n = n + 1 WHERE id = %s", iter([[1], [2]]))
+                else:
+                    with transaction.atomic():
+                        Account.objects.get(pk=1)
+                        account = Account.objects.select_for_update(of=["self"], no_key=True).get(pk=1)
+                        account.n += 1
+                        account.save()
+            connection.close()
+
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, ["alone", "many", "block", "block"]))
+        self.assert_stored(40, 10)
+
+    def test_reads_before_the_first_write_cannot_conflict(self):
+        with transaction.atomic(), transaction.atomic():
+            self.assertEqual(Account.objects.get(pk=1).n, 0)
+            with self.other:
+                self.other.execute("UPDATE bank_account SET n = 5")
+            add(1)
+            self.assertEqual(Account.objects.get(pk=1).n, 6)
+            self.assert_stored(5, 5)
+        self.assert_stored(6, 5)
+
+    def test_savepoints_undo_their_own_writes_whether_or_not_they_were_sent(self):
+        with transaction.atomic():
+            for _ in "early", "sent":
+                with self.assertRaises(IntegrityError), transaction.atomic():
+                    with transaction.atomic():
+                        add(1)
+                    Account.objects.create(pk=1)
+                add(2)
+            self.assert_stored(0, 0)
+        self.assert_stored(0, 2)
+
+    def test_write_on_the_underlying_connection_joins_the_block(self):
+        with transaction.atomic():
+            Account.objects.count()
+            connection.connection.execute("UPDATE bank_account SET n = 9")
+            transaction.set_rollback(True)
+        self.assert_stored(0, 0)
+
+    def test_nowait_fails_only_its_statement(self):
+        self.lock(1)
+        with transaction.atomic():
+            for _ in "first", "later":
+                with self.assertRaisesRegex(OperationalError, "NOWAIT"):
+                    Account.objects.select_for_update(nowait=True).get(pk=1)
+                add(2)
+        self.other.rollback()
+        self.assert_stored(0, 2)
+
+    def test_writes_outside_a_block_wait_for_row_locks(self):
+        self.lock(1)
+        with self.assertRaisesRegex(OperationalError, "database is locked"):
+            add(1, "impatient")
+        with self.assertRaisesRegex(OperationalError, "database is locked"):
+            connections["impatient"].cursor().executemany("UPDATE bank_account SET n = 7 WHERE id = %s", [[2], [1]])
+        add(2, "impatient")
+        self.other.rollback()
+        self.assert_stored(0, 1)
+
+    def test_write_outside_a_block_is_applied_once_after_a_conflict(self):
+        def interfere(sql):
+            if sql == "COMMIT":
+                self.other.executescript("UPDATE bank_account SET n = n + 10")
+
+        connection.connection.set_trace_callback(interfere)
+        self.addCleanup(connection.connection.set_trace_callback, None)
+        self.assertEqual(connection.cursor().execute("UPDATE bank_account SET n = n + 1 WHERE id = 1 RETURNING n").fetchall(), [(11,)])
+        self.assert_stored(11, 10)
+
+    def test_block_that_ignores_a_timeout_stores_nothing(self):
+        self.lock(1)
+        with self.assertRaises(OperationalError), transaction.atomic("impatient"):
+            add(2, "impatient")
+            with self.assertRaisesRegex(OperationalError, "database is locked"):
+                Account.objects.using("impatient").select_for_update().get(pk=1)
+            add(2, "impatient")
+        self.other.rollback()
+        self.assert_stored(0, 0)
+
+    def test_conflict_names_the_remedy(self):
+        with self.assertRaisesRegex(OperationalError, "transaction conflict.*select_for_update.*transaction_mode"), transaction.atomic():
+            Account.objects.select_for_update().get(pk=1)
+            add(2)
+            self.other.executescript("UPDATE bank_account SET n = 3 WHERE id = 1")
+        self.assert_stored(3, 0)
+
+
+with connection.schema_editor() as editor:
+    editor.create_model(Account)
+unittest.main()
