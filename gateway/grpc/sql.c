@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "core/base/conn_settings.h"
+#include "core/cluster/connection/plain_begin.h"
 #include "core/cluster/connection/unused_temp.h"
 #include "gateway/common/build.h"
 #include "gateway/common/pack.h"
@@ -123,7 +124,7 @@ static enum err grpc_sql_build(struct http_exchange *x, struct sql_request *s,
 }
 
 /* True: the call has ended, with the error as the first result. */
-static bool grpc_sql_refuse_temp(struct grpc_call *c, struct sql_request *s)
+static bool grpc_sql_refuse(struct grpc_call *c, struct sql_request *s)
 {
     const Rqlite__QueryRequest *m = &s->message;
     bool interactive = s->base.kind == REQUEST_TRANSACT;
@@ -132,6 +133,7 @@ static bool grpc_sql_refuse_temp(struct grpc_call *c, struct sql_request *s)
                             : unused_temp_check(m->statements, m->n_statements,
                                                 interactive, &c->x->arena);
 
+    if (!error && !interactive) error = plain_begin_check(m->statements, m->n_statements);
     if (!error) return false;
     if (interactive && !m->tx_opens)
         snprintf(s->query.tx, sizeof s->query.tx, "%s", m->tx);
@@ -162,7 +164,7 @@ static void grpc_sql(struct grpc_call *c, enum request_kind kind, enum metric re
     s->batch.settings = s->message.conn_settings;
     s->base.sink = &s->batch.sink;
     s->base.identity.tag = in->tag;
-    if (!grpc_sql_refuse_temp(c, s)) grpc_submit(c, &s->base, grpc_sql_done);
+    if (!grpc_sql_refuse(c, s)) grpc_submit(c, &s->base, grpc_sql_done);
 }
 
 void grpc_execute(struct grpc_call *c)

@@ -9,7 +9,7 @@ from activity import ENDLESS, background
 from conftest import wait_until
 from stock_stubs import Client, failure, numbers, pb, request
 
-UNIQUE, FOREIGN_KEY, READONLY, INTERRUPT = 2067, 787, 8, 9
+UNIQUE, FOREIGN_KEY, BUSY, READONLY, INTERRUPT, MISUSE = 2067, 787, 5, 8, 9, 21
 
 
 @pytest.fixture(params=["leader", "follower"])
@@ -105,6 +105,20 @@ def test_transaction_commits_or_conflicts(client):
     assert failure(lambda: client.execute("COMMIT", session=b.session)) == ("ABORTED", "CONFLICT")
     assert client.query("SELECT v FROM t").rows == [["a"]]
     assert client.execute(begin=True).session.transaction
+
+
+def test_begin_locking_takes_row_locks(cluster):
+    cluster.start(2, "-tx-lease-idle-timeout", "5m", "-tx-busy-timeout", "5m")
+    leader, client = cluster.leader(), Client(cluster.follower())
+    leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", "INSERT INTO t VALUES(1, 1)")
+    assert client.execute("BEGIN LOCKING", "DELETE FROM t", "ROLLBACK").codes == [MISUSE]
+    holder = client.execute("BEGIN LOCKING", "SELECT v FROM t /* FOR UPDATE */", begin=True)
+    assert client.execute("BEGIN LOCKING", "SELECT v FROM t /* FOR UPDATE NOWAIT */", begin=True).codes == [0, BUSY]
+    with ThreadPoolExecutor(1) as pool:
+        waiter = pool.submit(client.execute, "BEGIN LOCKING", "UPDATE t SET v = v + 1 RETURNING v", "COMMIT", begin=True)
+        wait_until(lambda: leader.get("/status").json["store"]["row_locks"]["waiting"], "a waiter")
+        client.execute("UPDATE t SET v = 10", "COMMIT", session=holder.session)
+        assert waiter.result().rows == [[11]]
 
 
 def test_second_begin_immediate_is_locked(client):

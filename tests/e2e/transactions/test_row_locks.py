@@ -175,6 +175,14 @@ def test_a_transaction_of_one_request_waits_too(db, pool, protocol):
     assert db.one(read(1)) == 101
 
 
+@pytest.mark.parametrize("path", ["execute", "request", "execute?queue&wait"])
+def test_a_plain_request_that_cannot_begin_its_transaction_executes_nothing(db, path):
+    for first in "BEGIN LOCKING", "/**/ begin concurrent transaction;", add(2) + "; BEGIN LOCKING":
+        assert "need ?connection or ?tx" in db.post("/db/" + path, [first, add(1), "ROLLBACK"]).text
+    db.execute("BEGIN TRANSACTION locking", "UPDATE t SET other = '; BEGIN LOCKING'", "COMMIT")
+    assert db.query("SELECT v, other FROM t WHERE id < 3") == [[10, "; BEGIN LOCKING"], [20, "; BEGIN LOCKING"]]
+
+
 def test_a_libsql_batch_waits_too(db, pool):
     holder = hrana.Stream(db)
     assert holder("BEGIN LOCKING", read(1) + LOCK) == ["ok", "ok"]
