@@ -134,7 +134,7 @@ static bool events_is_allowed(struct events *e)
 
     auth_credentials(e->x, &user, &password);
     if (auth_still_may(e->x->thread->gateway->options.auth, user, password, e->ops->needs,
-                       &e->users))
+                       e->x->grants, &e->users))
         return true;
     events_fail(e, ERR_UNAUTHORIZED, AUTH_NO_MORE);
     return false;

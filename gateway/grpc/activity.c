@@ -67,7 +67,7 @@ static void grpc_activity_submit(struct grpc_call *c, const char *id, const char
     struct request_activity *q = grpc_request_new(c, REQUEST_ACTIVITY, sizeof *q);
 
     if (!q) return;
-    activity_init(q, &c->x->arena, id, tag, c->x->granted);
+    activity_init(q, &c->x->arena, id, tag, c->x->granted, c->x->grants);
     q->in.serial = serial;
     q->base.timeout_ns = activity_timeout_within((uint64_t)q->base.timeout_ns);
     grpc_submit(c, &q->base, grpc_activity_done);

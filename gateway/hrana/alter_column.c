@@ -4,9 +4,10 @@
 #include <stdlib.h>
 #include <strings.h>
 
+#include "core/base/grants.h"
 #include "core/db/sql/text.h"
 
-#define COPY "_rqlite_alter_column"
+#define COPY GRANTS_SCRATCH_TABLE
 
 /* Returns the statements before CREATE TABLE, that statement, and those after it. Rows go to
  * an untyped copy and back, because renaming a table would rewrite or break views. Rowids,

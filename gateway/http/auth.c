@@ -119,6 +119,7 @@ static void auth_resume(struct question *q)
 
     x->question = NULL;
     x->granted = q->login.granted;
+    x->grants = q->login.grants;
     x->busy = q->login.busy;
     x->proved = q->login.right;
     x->user_place = q->login.place;
@@ -235,6 +236,7 @@ static bool auth_ask_for(struct http_exchange *x, struct question *q, uint32_t w
         x->user_place = q->login.place;
         break;
     }
+    x->grants = q->login.grants;
     x->users_generation = q->login.generation;
     if (list_linked(&q->in_conn)) list_remove(&q->in_conn);
     http_release(x);
@@ -253,7 +255,7 @@ static bool auth_is_outdated(struct http_exchange *x)
 {
     return x->known && x->granted &&
            !auth_still_may(x->thread->gateway->options.auth, x->proved ? x->user : NULL,
-                           x->password, x->granted, &x->users_generation);
+                           x->password, x->granted, x->grants, &x->users_generation);
 }
 
 void auth_then(struct http_exchange *x, uint32_t wanted,

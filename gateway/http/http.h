@@ -112,11 +112,12 @@ struct http_exchange {
     bool own_page;               /* no page of others asks: known before the body */
     bool has_credentials;        /* the next two are set; auth.c's */
     const char *user, *password; /* NULL = none */
-    bool known;                  /* who asks: the next four are set; auth.c's */
+    bool known;                  /* who asks: the next five are set; auth.c's */
     bool busy, slowed; /* that could not be found out now; was not, after wrong guesses */
     uint32_t granted;  /* of the permissions its route asks for */
-    bool proved;       /* the user's password was right */
-    size_t user_place; /* then: his place in the file of users */
+    const char *grants; /* the tables that limit them (core/base/grants.h), or NULL */
+    bool proved;        /* the user's password was right */
+    size_t user_place;  /* then: his place in the file of users */
     uint64_t users_generation; /* for which granted holds; auth.c's */
     struct share memory;       /* covers the next, and an answer */
     uint64_t bytes;    /* of its arena, its body and what http_afford() was told */

@@ -102,7 +102,7 @@ void api_activity(struct http_exchange *x, const struct params *p)
         struct api_call *a = api_call_new(x, p, &endpoint, activity_respond);
 
         if (!a) return;
-        activity_init(&a->c.activity, &x->arena, id, tag, x->granted);
+        activity_init(&a->c.activity, &x->arena, id, tag, x->granted, x->grants);
         api_submit(a, REQUEST_ACTIVITY);
     }
 }

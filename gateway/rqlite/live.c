@@ -355,6 +355,7 @@ static void live_submit(struct live_run *run, struct live_query *q)
     run->call.request = m;
     run->call.arena = &run->arena;
     c->kind = REQUEST_QUERY;
+    c->grants = q->key.grants;
     c->job.who = (uintptr_t)q->live; /* all live queries take their turns as one user */
     c->sink = &run->sink.sink;
     c->done = live_on_done;
@@ -544,6 +545,8 @@ static int live_compare(const void *left, const void *right)
 {
     const struct live_key *a = left, *b = right;
 
+    if (a->grants != b->grants)
+        return (uintptr_t)a->grants < (uintptr_t)b->grants ? -1 : 1;
     if (a->form != b->form) return a->form < b->form ? -1 : 1;
     if (a->timeout_ns != b->timeout_ns) return a->timeout_ns < b->timeout_ns ? -1 : 1;
     if (a->sql.n != b->sql.n) return a->sql.n < b->sql.n ? -1 : 1;

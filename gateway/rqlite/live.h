@@ -27,6 +27,7 @@ struct live_key { /* what makes a query distinct */
     struct param_text sql;
     uint64_t form;      /* as struct params has them present */
     int64_t timeout_ns; /* 0 = none was given */
+    const char *grants; /* of the watcher; equal ones have the same address (auth.h) */
 };
 
 struct live_watcher {

@@ -101,7 +101,7 @@ void api_watch(struct http_exchange *x, const struct params *p)
     static const struct events_ops ops = {&sse_format, watch_turn, NULL, watch_end,
                                           AUTH_QUERY};
     const struct live_key key = {params_text(p, PARAM_q), p->present & FORM,
-                                 p->db_timeout_ns > 0 ? p->db_timeout_ns : 0};
+                                 p->db_timeout_ns > 0 ? p->db_timeout_ns : 0, x->grants};
     const char *refusal = watch_refusal(x, p);
     struct feed_state now;
     struct watch *w;

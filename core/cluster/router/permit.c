@@ -131,6 +131,7 @@ static void permit_decide(struct permit *p)
 {
     if (p->login.wrong) permit_report(p->router, p->call, AUTH_REPORT_WRONG);
     if (!p->login.right) net_call_unname(p->call);
+    net_call_limit(p->call, p->login.grants);
     /* A node has looked at the password itself, and others' writes are behind this. */
     if (net_call_peer(p->call)->standing != NET_STRANGER) p->login.wait_ms = 0;
     p->decided = true;
@@ -165,6 +166,7 @@ static const struct {
 } own_authority[] = {
     /* A batch of queued writes, whose users it has checked itself. */
     {&net_service_database, NET_DATABASE_EXECUTE},
+    {&net_service_database, NET_DATABASE_LIMITED_EXECUTE},
     /* To be let in again as itself: it was a member before its disk was exchanged. */
     {&net_service_cluster, NET_CLUSTER_JOIN},
     /* Changes that it has to pass on, and lacks (borrow.h). */
@@ -212,7 +214,8 @@ bool permit_still_holds(struct router *router, const struct net_call *c, uint32_
     const struct net_meta *m = net_call_meta(c);
     uint64_t generation = 0;
 
-    return auth_still_may(router->o.auth, m->user, m->password, needed, &generation);
+    return auth_still_may(router->o.auth, m->user, m->password, needed, m->grants,
+                          &generation);
 }
 
 /* The queued writes of a node that was removed are no stranger's: it keeps them until it is
@@ -220,7 +223,8 @@ bool permit_still_holds(struct router *router, const struct net_call *c, uint32_
 void permit_refuse(struct net_call *c)
 {
     if (permit_asks_as_member(c) &&
-        net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE))
+        (net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE) ||
+         net_call_is(c, &net_service_database, NET_DATABASE_LIMITED_EXECUTE)))
         net_call_refuse(c, ERR_NOT_READY, "this node is not in the cluster (any more)");
     else
         net_call_refuse(c, ERR_UNAUTHORIZED, "unauthorized");

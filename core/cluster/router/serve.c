@@ -23,6 +23,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/fnv.h"
+#include "core/base/grants.h"
 #include "core/base/io.h"
 #include "core/base/pb.h"
 #include "core/base/reclaim.h"
@@ -628,6 +629,18 @@ static enum err serve_unauthorized(struct why *why)
     return why_set(why, ERR_UNAUTHORIZED, "unauthorized");
 }
 
+/* A forwarding node may have another users file. The grants of both apply. */
+static enum err serve_narrow_grants(struct work *w, const char *field, struct why *why)
+{
+    if (!*field) return ERR_OK;
+    if (strlen(field) > GRANTS_MAX)
+        return why_set(why, ERR_INVALID, "the field \"grants\" is too long");
+    w->u.base.grants = grants_intersect(&w->arena, field, w->u.base.grants);
+    if (w->u.base.kind == REQUEST_EXECUTE)
+        w->u.execute.has_grants = w->u.base.grants == field;
+    return ERR_OK;
+}
+
 /* The log takes the bytes as they are: so what every node will have to decode is looked
  * at here. */
 static enum err serve_read_execute(struct work *w, struct why *why)
@@ -635,6 +648,7 @@ static enum err serve_read_execute(struct work *w, struct why *why)
     const Rqlite__ExecuteRequest *m;
     enum err e = command_head(&m, &w->arena, w->packed, why);
 
+    if (!e) e = serve_narrow_grants(w, m->grants, why);
     if (!e && m->rows && !(w->granted & AUTH_QUERY)) e = serve_unauthorized(why);
     return e ? e : serve_refuse_key(w, &m->once_key, why);
 }
@@ -655,6 +669,7 @@ static enum err serve_read_query(struct work *w, struct why *why)
                            w->packed->data, w->packed->len, why);
 
     w->u.query.request = m;
+    if (!e) e = serve_narrow_grants(w, m->grants, why);
     if (!e && w->is_run) return serve_run_prepare(w, why);
     if (!e && !permit_suffices(serve_kind_like(w, m), w->granted))
         e = serve_unauthorized(why);
@@ -782,6 +797,7 @@ static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
         return;
     }
     w->granted = granted;
+    w->u.base.grants = net_call_meta(c)->grants;
     w->is_run = net_call_is(c, &net_service_database, NET_DATABASE_RUN);
     if (!serve_take_message(w, c, &why)) {
         serve_work_abandon(w);
@@ -942,6 +958,9 @@ const struct net_method serve_methods[NET_DATABASE_METHODS] = {
     [NET_DATABASE_BACKUP] = {.on_call = transfer_on_backup, .late = true},
     [NET_DATABASE_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_BEGIN_LOCKING] = {.on_call = serve_on_transact, .raw = true},
+    [NET_DATABASE_LIMITED_EXECUTE] = {.on_call = serve_on_execute, .raw = true},
+    [NET_DATABASE_LIMITED_QUERY] = {.on_call = serve_on_query, .raw = true},
+    [NET_DATABASE_LIMITED_TRANSACT] = {.on_call = serve_on_transact, .raw = true},
     [NET_DATABASE_CHANGES] = {.on_call = changes_on_call, .late = true},
     [NET_DATABASE_ACTIVITY] = {.on_call = activity_on_call, .late = true},
     [NET_DATABASE_CALLERS] = {.on_call = callers_on_call, .late = true},

@@ -190,6 +190,7 @@ static void serve_read_lease(struct net_call *c, const ProtobufCMessage *message
     const Rqlite__ReadLeaseRequest *m = (const void *)message;
     const struct net_peer *from = net_call_peer(c);
 
+    if (net_call_meta(c)->grants) granted &= ~(uint32_t)AUTH_EXECUTE;
     if (m->period_ms && from->standing != NET_MEMBER && !granted) {
         net_call_refuse(c, ERR_UNAUTHORIZED,
                         "a read replica needs -join-as with a user that has the join or "

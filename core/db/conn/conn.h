@@ -18,6 +18,7 @@
 #include "core/base/err.h"
 #include "core/db/conn/authorizer.h"
 #include "core/db/conn/functions.h"
+#include "core/db/conn/permissions.h"
 #include "core/db/conn/schema.h"
 #include "core/db/conn/stmt_cache.h"
 #include "core/db/sql/chance.h"
@@ -75,6 +76,7 @@ struct db_conn {
     bool lacks_counters, lacks_total; /* COUNTER_UNKNOWN is installed */
     sqlite3_stmt *count_nothing;      /* owned; of the writer (counters.c) */
     int64_t *fts5_cursors; /* of the writer: FTS5's count of them; may be NULL */
+    struct db_permissions permissions;
 };
 
 enum { DB_BUSY_MS = 5000 }; /* how long a connection waits for a file lock */

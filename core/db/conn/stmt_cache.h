@@ -65,8 +65,9 @@ struct db_prep {
     struct list lru;
     struct db_prep *next; /* in its bucket */
     uint64_t hash;
-    size_t bytes; /* of memory, while cached */
-    size_t len;   /* of sql, the whole string */
+    size_t bytes;       /* of memory, while cached */
+    size_t len;         /* of sql, the whole string */
+    const char *grants; /* with which it was checked, after sql; NULL: it was not */
     bool cached;
     bool slow; /* it had to be run again alone: better begin so */
     char sql[];

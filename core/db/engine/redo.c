@@ -79,6 +79,7 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
     struct db_redone *r = arena_alloc(a, sizeof *r);
     struct db_stmt *stmts = arena_alloc(a, req->n * sizeof *stmts);
     const struct db_told *told = req->told ? redo_copy_told(a, req->told) : NULL;
+    const char *grants = req->grants ? arena_strdup(a, req->grants) : NULL;
 
     for (size_t i = 0; i < req->n && !arena_failed(a); i++)
         redo_copy_statement(a, &stmts[i], &req->stmts[i]);
@@ -86,6 +87,7 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
     *r = (struct db_redone){.ctx = *ctx, .req = *req, .effect = effect};
     r->req.stmts = stmts;
     r->req.told = told;
+    r->req.grants = grants;
     *o->end = r;
     o->end = &r->next;
     return true;

@@ -3,6 +3,7 @@
 #ifndef CORE_FSM_REQUEST_ACTIVITY_H
 #define CORE_FSM_REQUEST_ACTIVITY_H
 
+#include "core/base/grants.h"
 #include "core/fsm/request/request.h"
 #include "core/net/auth/auth.h"
 
@@ -26,13 +27,14 @@ static inline int64_t activity_timeout_within(uint64_t deadline_ns)
 
 /* For front ends. With an empty id and tag, the request lists. Texts are borrowed. */
 static inline void activity_init(struct request_activity *c, struct arena *arena,
-                                 const char *id, const char *tag, uint32_t granted)
+                                 const char *id, const char *tag, uint32_t granted,
+                                 const char *grants)
 {
     c->arena = arena;
     rqlite__activity_request__init(&c->in);
     c->in.id = (char *)id;
     c->in.tag = (char *)tag;
-    c->hides_literals = !(granted & AUTH_QUERY);
+    c->hides_literals = !(granted & AUTH_QUERY) || !grants_permit(grants, "query", NULL);
     c->in.any_user = !*tag && (granted & (*id ? AUTH_LEADER_OPS : AUTH_STATUS));
 }
 

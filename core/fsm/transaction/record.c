@@ -185,6 +185,7 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
     m.base_index = o->base;
     m.asks = record == NULL;
     m.begins = o->begins;
+    if (record) m.grants = q->grants;
     m.print = o->n > 0 ? o->print | 1 : 0;
     m.settings = o->opens ? 0 : settings;
     if (record && record->packs) {

@@ -23,7 +23,8 @@ static bool refresh_step(struct visit *v, const struct step_cursor *c, bool same
                               .stop = v->run.stop,
                               .max_steps = v->run.max_steps,
                               .max_disk = v->run.max_disk,
-                              .rules = v->run.rules};
+                              .rules = v->run.rules,
+                              .grants = v->run.grants};
 
     if (step.guarded && !(step.guarded == DB_TABLES_OTHER && same_schema)) return false;
     *e = private_run(v->t->db, &c->stmt, &step, &run, v->why);

@@ -19,6 +19,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <pthread.h>
+#include <search.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -81,6 +82,9 @@ struct auth {
     pthread_cond_t work, look; /* for the hashers; for the watcher */
     struct auth_users *users;  /* owned */
     struct digest *known;      /* owned; of each user, by index */
+    const char **grants;       /* owned; likewise, from all_grants */
+    void *
+        all_grants; /* of tsearch(), the watcher's: every text so far, since requests outlive a file */
     struct digest refused[REFUSED];
     _Atomic uint64_t generation;  /* of users */
     struct list waiting, hashing; /* the first by turn */
@@ -150,6 +154,38 @@ static void auth_keep_known(const struct auth *a, const struct auth_users *users
     }
 }
 
+static int auth_compare_grants(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+/* NULL when out of memory. */
+static const char *auth_intern(struct auth *a, const char *grants)
+{
+    char **found = tfind(grants, &a->all_grants, auth_compare_grants);
+    char *copy = found ? NULL : strdup(grants);
+
+    if (copy && !(found = tsearch(copy, &a->all_grants, auth_compare_grants))) free(copy);
+    return found ? *found : NULL;
+}
+
+/* NULL when out of memory. */
+static const char **auth_intern_all(struct auth *a, const struct auth_users *users)
+{
+    size_t n = auth_users_count(users);
+    const char **grants = calloc(n ? n : 1, sizeof *grants);
+
+    for (size_t i = 0; grants && i < n; i++) {
+        const char *text = auth_users_at(users, i)->grants;
+
+        if (text && !(grants[i] = auth_intern(a, text))) {
+            free(grants);
+            return NULL;
+        }
+    }
+    return grants;
+}
+
 /* --- a login, under the lock ------------------------------------------------------ */
 
 enum outcome { RIGHT, WRONG, UNKNOWN };
@@ -172,12 +208,20 @@ static uint32_t auth_granted(const struct auth *a, const char *user, enum outcom
     return auth_users_everybody(a->users) | (u ? u->permissions : 0);
 }
 
+/* u is NULL for a client that has not logged in. */
+static const char *auth_grants_of(const struct auth *a, const struct auth_user *u)
+{
+    if (!u) u = auth_users_anonymous(a->users);
+    return u ? a->grants[u->index] : NULL;
+}
+
 static void auth_set_outcome(const struct auth *a, const char *user, enum outcome o,
                              struct auth_login *l)
 {
     const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
 
     l->granted = l->wanted & auth_granted(a, user, o);
+    l->grants = auth_grants_of(a, u);
     l->right = o == RIGHT;
     l->place = u ? u->index : 0;
     l->generation = a->generation;
@@ -457,6 +501,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
     login->job = NULL;
     pthread_mutex_lock(&a->lock);
     login->granted = wanted & auth_users_everybody(a->users);
+    login->grants = auth_grants_of(a, NULL);
     login->generation = a->generation;
     if (login_possible) /* also if everybody may do it: his name is used */
         answer = auth_try_login(a, user, password, &d, login, &dropped);
@@ -468,7 +513,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
 }
 
 bool auth_still_may(struct auth *a, const char *user, const char *password,
-                    uint32_t wanted, uint64_t *seen)
+                    uint32_t wanted, const char *grants, uint64_t *seen)
 {
     struct digest d = {0};
 
@@ -477,7 +522,9 @@ bool auth_still_may(struct auth *a, const char *user, const char *password,
     if (auth_possible(user, password)) d = auth_digest_of(a, user, password);
     pthread_mutex_lock(&a->lock);
     enum outcome o = d.set ? auth_look_up(a, user, &d) : WRONG;
-    bool may = (auth_granted(a, user, o) & wanted) == wanted;
+    bool may =
+        (auth_granted(a, user, o) & wanted) == wanted &&
+        auth_grants_of(a, o == RIGHT ? auth_users_find(a->users, user) : NULL) == grants;
     if (may) *seen = a->generation;
     pthread_mutex_unlock(&a->lock);
     return may;
@@ -695,7 +742,11 @@ static enum err auth_take(struct auth *a, struct why *why)
 
     if (e) return e;
     known = auth_known_of(a, users);
-    if (known == NULL) {
+    const char **grants = auth_intern_all(a, users);
+
+    if (known == NULL || grants == NULL) {
+        free(known);
+        free(grants);
         auth_users_free(users);
         return why_set(why, ERR_NOMEM, "out of memory");
     }
@@ -711,6 +762,8 @@ static enum err auth_take(struct auth *a, struct why *why)
     old_known = a->known;
     a->users = users;
     a->known = known;
+    free(a->grants);
+    a->grants = grants;
     a->generation++;
     memset(a->refused, 0, sizeof a->refused);
     pthread_mutex_unlock(&a->lock);
@@ -846,6 +899,8 @@ void auth_free(struct auth *a)
     auth_stop(a);
     auth_users_free(a->users);
     free(a->known);
+    free(a->grants);
+    tdestroy(a->all_grants, free);
     pthread_cond_destroy(&a->look);
     pthread_cond_destroy(&a->work);
     pthread_mutex_destroy(&a->lock);

@@ -19,7 +19,9 @@ struct auth_user {
     char *password; /* owned; NULL: cannot log in */
     bool hashed;    /* password is a hash, and nothing else */
     uint32_t permissions;
-    size_t index; /* in its file, from 0 */
+    uint32_t limited; /* those of them that hold only for the tables in grants */
+    char *grants;     /* owned (core/base/grants.h); NULL: the user is not limited */
+    size_t index;     /* in its file, from 0 */
 };
 
 struct auth_users; /* opaque; never changes */
@@ -38,6 +40,9 @@ const struct auth_user *auth_users_at(const struct auth_users *u, size_t index);
 
 /* What everybody may do, with or without a password: the user "*". */
 uint32_t auth_users_everybody(const struct auth_users *u);
+
+/* The entry of that user, or NULL. */
+const struct auth_user *auth_users_anonymous(const struct auth_users *u);
 
 /* What is valid in the file, but hardly meant, for the log; "" = nothing. */
 const char *auth_users_doubt(const struct auth_users *u);

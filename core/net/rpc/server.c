@@ -862,6 +862,11 @@ void net_call_unname(struct net_call *c)
     c->meta.user = c->meta.password = NULL;
 }
 
+void net_call_limit(struct net_call *c, const char *grants)
+{
+    c->meta.grants = grants;
+}
+
 struct traffic *net_call_traffic(struct net_call *c, uint64_t *request)
 {
     struct conn *conn = c->stream.conn;

@@ -114,6 +114,8 @@ bool net_call_is(const struct net_call *c, const struct net_service *service,
 const struct net_meta *net_call_meta(const struct net_call *c);
 /* It is not the user that the call names: nobody is to go by that [T1]. */
 void net_call_unname(struct net_call *c);
+/* Record the caller's table permissions in the call's meta. They must outlive the call. */
+void net_call_limit(struct net_call *c, const char *grants);
 const struct net_peer *net_call_peer(const struct net_call *c);
 /* Of its connection, in which *request is its number. NULL: the caller has left. */
 struct traffic *net_call_traffic(struct net_call *c, uint64_t *request);

@@ -65,7 +65,8 @@ void sqlite3Reindex(Parse *parse, Token *first, Token *second)
     enum { EACH = 64 }; /* places, for a table or an index */
     sqlite3 *db = parse->db;
 
-    plain_sqlite3Reindex(parse, first, second);
+    access_statement(parse, "REINDEX");
+    if (!parse->nErr) plain_sqlite3Reindex(parse, first, second);
     for (int i = 0; i < db->nDb && pragma_reindex_counts(); i++) {
         const Schema *s = db->aDb[i].pSchema;
 

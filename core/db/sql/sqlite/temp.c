@@ -35,7 +35,8 @@ void sqlite3AlterRenameTable(Parse *p, SrcList *table, Token *to)
     const Table *t = name && table ? sqlite3LocateTableItem(p, 0, &table->a[0]) : NULL;
     const u64 defensive = p->db->flags & SQLITE_Defensive;
 
-    if (t) temp_refuse_name(p, t, name);
+    if (t) access_rename(p, t, name);
+    if (t && !p->nErr) temp_refuse_name(p, t, name);
     if (t && p->db->nExtension > 0 && extension_allows_rename(p->db, t, name))
         p->db->flags &= ~defensive;
     sqlite3DbFree(p->db, name);

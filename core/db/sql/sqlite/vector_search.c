@@ -75,6 +75,7 @@ static bool vector_search_report_read(Parse *parse, Table *table, int column)
     if (footprint_here && schema == 0)
         footprint_add(footprint_here, row_add(ROW_K2, ROW_INTEGER, table->tnum),
                       FOOTPRINT_ALL);
+    if (!access_search(parse, table)) return false;
     return !parse->db->xAuth ||
            sqlite3AuthReadCol(parse, table->zName, table->aCol[column].zCnName, schema) ==
                SQLITE_OK;

@@ -1,0 +1,22 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * Puts the grants of a limited user into the message of a request, whichever protocol it came
+ * by. From there they reach the leader and the log (core/base/grants.h).
+ *
+ * Thread: the one that has the request.
+ */
+#ifndef CORE_CLUSTER_ROUTER_LIMITED_H
+#define CORE_CLUSTER_ROUTER_LIMITED_H
+
+#include "core/fsm/request/request.h"
+
+/* For a request with grants. False: it must fail, and q->why says why. */
+MUST_USE bool limited_begin(struct request *q);
+/* Gives the caller its own message back, also after a failure. */
+void limited_end(struct request *q);
+
+/* The method by which q is forwarded. An older leader would ignore the grants, so it does not
+ * know that method. */
+unsigned limited_method(const struct request *q, unsigned usual);
+
+#endif
