@@ -19,6 +19,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/lane.h"
+#include "core/base/trickle.h"
 #include "core/base/reclaim.h"
 #include "core/base/text.h"
 
@@ -183,6 +184,15 @@ static void io_real_start_sync(struct io_file *f)
         pthread_detach(thread);
     else
         atomic_store(&f->refs, 1);
+}
+
+static void io_real_trickle(struct io_file *f, uint64_t off, uint64_t until_ms)
+{
+    pthread_mutex_lock(&f->syncing);
+    const int failure = trickle_file(f->fd, off, until_ms);
+
+    if (failure) f->sync_errno = failure;
+    pthread_mutex_unlock(&f->syncing);
 }
 
 static _Atomic uint64_t last_sync_ns;
@@ -411,6 +421,7 @@ struct io *io_real(void)
         .write = io_real_write,
         .sync = io_real_sync,
         .start_sync = io_real_start_sync,
+        .trickle = io_real_trickle,
         .note = io_real_note,
         .truncate = io_real_truncate,
         .size = io_real_size,

@@ -46,6 +46,8 @@ struct io_ops {
     /* Start a sync in the background, unless one is running.  It guarantees nothing, but
      * shortens the next sync(), which also reports its failure.  May be NULL. */
     void (*start_sync)(struct io_file *f);
+    /* trickle_file(). The next sync() reports its failure.  May be NULL. */
+    void (*trickle)(struct io_file *f, uint64_t off, uint64_t until_ms);
     /* A write for next to nothing: into memory that is the file's.  Whatever becomes of
      * the process, the kernel has it; the disk gets it some seconds later, or by a sync.
      * Only within the first IO_NOTE_MAX bytes, which must be there. */

@@ -19,7 +19,7 @@ COPY deploy/build deploy/build
 RUN make deps deps-pgo
 
 COPY core/base/bytes.h core/base/sip.h core/base/
-COPY core/db/sql/access.h core/db/sql/avoid.h core/db/sql/cache_growth.h core/db/sql/collect.h core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/drop.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/footprint.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/scan_hint.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
+COPY core/db/sql/access.h core/db/sql/avoid.h core/db/sql/cache_growth.h core/db/sql/collect.h core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/descriptor.h core/db/sql/drop.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/footprint.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/scan_hint.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
 COPY --from=given /context/build/image /sqlite
 # /sqlite is empty, or holds SQLITE_SRC.

@@ -147,12 +147,12 @@ def die_with_us():
 
 
 def _sync_filter():
-    """For seccomp(2): fsync() and fdatasync() succeed at once.  None where their numbers are not known."""
-    known = {"x86_64": (0xc000003e, 74, 75), "aarch64": (0xc00000b7, 82, 83)}.get(os.uname().machine)
+    """For seccomp(2): fsync(), fdatasync() and sync_file_range() succeed at once.  None where their numbers are not known."""
+    known = {"x86_64": (0xc000003e, 74, 75, 277), "aarch64": (0xc00000b7, 82, 83, 84)}.get(os.uname().machine)
     if not known:
         return None
     load, equal, answer, allow, succeed = 0x20, 0x15, 0x06, 0x7fff0000, 0x50000
-    steps = [(load, 0, 0, 4), (equal, 0, 3, known[0]), (load, 0, 0, 0), (equal, 2, 0, known[1]), (equal, 1, 0, known[2]),
+    steps = [(load, 0, 0, 4), (equal, 0, 4, known[0]), (load, 0, 0, 0), (equal, 3, 0, known[1]), (equal, 2, 0, known[2]), (equal, 1, 0, known[3]),
              (answer, 0, 0, allow), (answer, 0, 0, succeed)]
     _sync_filter.held = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
     return struct.pack("HP", len(steps), ctypes.addressof(_sync_filter.held))

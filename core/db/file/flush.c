@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "core/base/trickle.h"
 #include "core/db/file/internal.h"
+#include "core/db/sql/descriptor.h"
 
 /* Through SQLite's VFS, since close() on a descriptor of our own would release its locks. */
-static bool dbfile_sync(const struct db *d)
+static bool dbfile_sync(const struct db *d, uint64_t pace_until_ms)
 {
     sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
     sqlite3_filename name = sqlite3_create_filename(d->path, "", "", 0, NULL);
@@ -17,8 +19,9 @@ static bool dbfile_sync(const struct db *d)
     if (name && file &&
         vfs->xOpen(vfs, name, file, SQLITE_OPEN_READONLY | SQLITE_OPEN_MAIN_DB, NULL) ==
             SQLITE_OK) {
-        ok = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY) ==
-             SQLITE_OK;
+        ok = !(descriptor_of && trickle_file(descriptor_of(file), 0, pace_until_ms)) &&
+             file->pMethods->xSync(file, SQLITE_SYNC_NORMAL | SQLITE_SYNC_DATAONLY) ==
+                 SQLITE_OK;
         if (!ok) page_list_disable(d->page_list);
         (void)file->pMethods->xClose(file);
     }
@@ -27,11 +30,12 @@ static bool dbfile_sync(const struct db *d)
     return ok;
 }
 
-void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index)
+void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index,
+                  uint64_t pace_until_ms)
 {
     struct stat st;
 
-    if (d->path && dbfile_sync(d) && index && stat(d->path, &st) == 0)
+    if (d->path && dbfile_sync(d, pace_until_ms) && index && stat(d->path, &st) == 0)
         page_list_reset(d->page_list, epoch, (struct page_list_base){st.st_ino, index},
                         (uint32_t)(st.st_size / DB_PAGE));
 }

@@ -14,7 +14,8 @@ struct db;
 
 /* Any thread; waits for the disk. Does nothing in memory. Unless `index` is 0, the file equalled that
  * snapshot, the newest, when db_page_list_epoch() returned `epoch`. A failure only ends the page list,
- * since reads verify each page's checksum. */
-void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index);
+ * since reads verify each page's checksum. pace_until_ms: as for trickle_file(). */
+void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index,
+                  uint64_t pace_until_ms);
 
 #endif

@@ -91,6 +91,7 @@ void snapshots_start(struct snapshots *s, struct readers *r)
 void snapshots_hurry(struct snapshots *s)
 {
     atomic_store(&s->hurry, true);
+    snapshot_pace(s->o.store, 0);
 }
 
 void snapshots_free(struct snapshots *s)

@@ -95,7 +95,7 @@ static enum err fold_copy_run(struct fold *f, uint32_t first, uint32_t n, struct
 static enum err fold_copy_changed(struct fold *f, struct why *why)
 {
     uint32_t first = merge_next_changed(&f->merge, 1);
-    uint32_t unsynced = 0;
+    uint32_t unsynced = 0, unsynced_from = 0;
     enum err e = ERR_OK;
 
     while (first != 0 && !e) {
@@ -106,9 +106,11 @@ static enum err fold_copy_changed(struct fold *f, struct why *why)
                n < PIECE_PAGES)
             n++;
         e = fold_copy_run(f, first, n, why);
+        if (unsynced == 0) unsynced_from = first;
         first = next;
-        if (e || (unsynced += n) < SYNC_PAGES) continue;
-        e = f->store->io->ops->sync(f->file, why);
+        if (e || ((unsynced += n) < SYNC_PAGES && first != 0)) continue;
+        e = store_sync_paced(f->store, f->file,
+                             (uint64_t)(unsynced_from - 1) * SNAPSHOT_PAGE, why);
         unsynced = 0;
     }
     return e;

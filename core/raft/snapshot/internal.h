@@ -160,6 +160,7 @@ struct snapshot_store {
     uint64_t incoming_index; /* of what is kept for the next attempt, 0 = nothing; the
                                 writer's */
 
+    _Atomic uint64_t pace_until_ms; /* snapshot_pace() */
     _Atomic uint64_t manifest_mark; /* of the one on disk; 0: not known */
 
     pthread_mutex_t disk; /* held while the manifest is written; guards the next three */
@@ -296,5 +297,9 @@ MUST_USE enum err incoming_log(struct snapshot_writer *w, struct why *why);
 void incoming_remove(struct snapshot_store *s);
 /* At opening: is there something that may be gone on with?  Else it is removed. */
 void incoming_look(struct snapshot_store *s);
+
+/* Sync a file of pages, of which those before `offset` are clean, at the pace of snapshot_pace(). */
+MUST_USE enum err store_sync_paced(struct snapshot_store *s, struct io_file *f,
+                                   uint64_t offset, struct why *why);
 
 #endif

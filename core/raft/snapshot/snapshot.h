@@ -127,6 +127,9 @@ struct snapshot_stats {
     uint64_t folds, folded_deltas, written_bytes; /* since opening */
 };
 void snapshot_stats(struct snapshot_store *s, struct snapshot_stats *out);
+/* Until that time of clock_real_ms(), writing and folding leave the disk to the log between small
+ * steps (trickle.h). Any thread. */
+void snapshot_pace(struct snapshot_store *s, uint64_t until_ms);
 
 /* Ids, oldest first, each given to each(). */
 void snapshot_each(struct snapshot_store *s, void (*each)(const char *id, void *arg),

@@ -710,6 +710,19 @@ enum err snapshot_newest(struct snapshot_store *s, struct snapshot_meta *out)
     return e;
 }
 
+void snapshot_pace(struct snapshot_store *s, uint64_t until_ms)
+{
+    atomic_store(&s->pace_until_ms, until_ms);
+}
+
+enum err store_sync_paced(struct snapshot_store *s, struct io_file *f, uint64_t offset,
+                          struct why *why)
+{
+    if (s->io->ops->trickle)
+        s->io->ops->trickle(f, offset, atomic_load(&s->pace_until_ms));
+    return s->io->ops->sync(f, why);
+}
+
 void snapshot_stats(struct snapshot_store *s, struct snapshot_stats *out)
 {
     struct state *st;

@@ -10,6 +10,8 @@
 
 /* The disk starts on a large snapshot while the rest is still being produced. */
 enum { SYNC_PAGES = (4 << 20) / SNAPSHOT_PAGE };
+/* Up to this size, a delta is not synced during its copy, so that its sync can be paced. */
+enum { PACED_PAGES = (80 << 20) / SNAPSHOT_PAGE };
 
 /* --- beginning ---------------------------------------------------------------------- */
 
@@ -183,7 +185,11 @@ static enum err writer_write_pages(struct snapshot_writer *w, const uint8_t *dat
         w->store->io->ops->write(w->file, at, data, (size_t)n * SNAPSHOT_PAGE, why);
 
     if (e) return e;
-    if (w->store->io->ops->start_sync && w->written % SYNC_PAGES + n >= SYNC_PAGES)
+    const bool is_paced = w->kind == WRITER_DELTA && w->written < PACED_PAGES &&
+                          atomic_load(&w->store->pace_until_ms);
+
+    if (w->store->io->ops->start_sync && !is_paced &&
+        w->written % SYNC_PAGES + n >= SYNC_PAGES)
         w->store->io->ops->start_sync(w->file);
     w->written += n;
     return w->kind == WRITER_INCOMING ? incoming_log(w, why) : ERR_OK;
@@ -377,7 +383,7 @@ static enum err writer_seal(struct snapshot_writer *w, struct layer *l, struct w
     if (!e && w->kind == WRITER_DELTA)
         e = layer_delta_finish(io, w->file, w->meta.id, w->meta.pages, w->n, w->numbers,
                                w->sums, &l->sum, why);
-    if (!e) e = io->ops->sync(w->file, why);
+    if (!e) e = store_sync_paced(w->store, w->file, 0, why);
     if (!e && w->kind == WRITER_INCOMING) e = writer_adopt_incoming(w, why);
     if (!e && w->kind != WRITER_DELTA) {
         layer_sums_name(l->sums_name, w->meta.id, 1);
