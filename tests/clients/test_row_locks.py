@@ -29,6 +29,13 @@ def test_timeout_ends_the_transaction_and_later_writes_do_not_autocommit(connect
     assert node.query("SELECT n FROM t") == [[5], [0]]
 
 
+def test_the_hint_locks_in_any_case_and_spacing(connect):
+    with connect() as holder, connect() as db:
+        holder.execute("select n from t where id = 1 /*for  update*/")
+        with pytest.raises(rqlited.DatabaseLocked):
+            db.execute(LOCK_FIRST)
+
+
 def test_transact_retries_with_row_locks(connect, node):
     def work(db):
         if len(begun) == 3:
