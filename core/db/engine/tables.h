@@ -10,7 +10,7 @@
  * changed. Its slots are 64 times as many, and start from the replicated ones when it loads a
  * snapshot. They are raised before a change is visible, and may be too high but never too low.
  *
- * Owner: the apply thread, but for tables_highest_id() and tables_check().
+ * Owner: the apply thread, but for tables_highest_id() and the checks.
  */
 #ifndef CORE_DB_TABLES_H
 #define CORE_DB_TABLES_H
@@ -93,5 +93,7 @@ enum tables_verdict { TABLES_UNCHECKED, TABLES_UNCHANGED, TABLES_MAY_HAVE_CHANGE
  * may be NULL. The verdict holds for views that were opened before, and are not lost afterwards. */
 enum tables_verdict tables_check(const struct tables_query *since,
                                  struct sqlite3_stmt *query);
+/* Likewise, for all tables that have one of these bits. */
+enum tables_verdict tables_check_bits(const struct tables_query *since, uint64_t bits);
 
 #endif

@@ -14,9 +14,21 @@
 
 enum { STATEMENT_COST = 200 }; /* in steps of SQLite, apart from its own */
 
-/* The digest omits the rows of guarded tables. Only those of the schema are known to be unchanged. */
-static bool refresh_step(struct visit *v, const struct step_cursor *c, bool same_schema,
-                         uint64_t *cost, enum err *e)
+struct refresh_origin {
+    uint64_t base; /* of the previous snapshot */
+    bool same_schema;
+};
+
+/* The digest omits the rows of guarded tables, so those must be unchanged. */
+static bool refresh_keeps_guarded(const struct visit *v, uint64_t guarded,
+                                  const struct refresh_origin *origin)
+{
+    return !guarded || (guarded == DB_TABLES_OTHER && origin->same_schema) ||
+           private_tables_unchanged(v->t->db, guarded, origin->base);
+}
+
+static bool refresh_step(struct visit *v, const struct step_cursor *c,
+                         const struct refresh_origin *origin, uint64_t *cost, enum err *e)
 {
     struct db_step step = c->step;
     struct private_run run = {.reader = v->run.reader,
@@ -26,15 +38,15 @@ static bool refresh_step(struct visit *v, const struct step_cursor *c, bool same
                               .rules = v->run.rules,
                               .grants = v->run.grants};
 
-    if (step.guarded && !(step.guarded == DB_TABLES_OTHER && same_schema)) return false;
+    if (!refresh_keeps_guarded(v, step.guarded, origin)) return false;
     *e = private_run(v->t->db, &c->stmt, &step, &run, v->why);
     *cost += STATEMENT_COST + step.used;
     return !*e && run.counts &&
            (step.digest == c->step.digest || mutation_made(NODE_MUT_REFRESH_UNCHECKED));
 }
 
-static enum err refresh_replay(struct visit *v, bool same_schema, struct arena *arena,
-                               uint64_t *cost)
+static enum err refresh_replay(struct visit *v, const struct refresh_origin *origin,
+                               struct arena *arena, uint64_t *cost)
 {
     const struct record *record = &v->t->record;
     const struct db_told told = {.n = record->n_templates,
@@ -51,7 +63,7 @@ static enum err refresh_replay(struct visit *v, bool same_schema, struct arena *
     struct step_cursor c = {.told = &told, .stmts = templates.stmts};
     bool same = true;
 
-    while (same && step_list_next(&c)) same = refresh_step(v, &c, same_schema, cost, &e);
+    while (same && step_list_next(&c)) same = refresh_step(v, &c, origin, cost, &e);
     step_list_close(&c);
     if (c.error) return why_set(v->why, c.error, "out of memory");
     return e || same ? e : ERR_CONFLICT;
@@ -62,6 +74,7 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
 {
     struct transaction *t = v->t;
     const struct view_label before = private_view(t->db)->label;
+    struct refresh_origin origin = {.base = private_base(t->db)};
     struct arena arena;
 
     CHECK(t->record.packs);
@@ -77,7 +90,8 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
         return ERR_CONFLICT;
     if (t->record.steps.n == 0) return ERR_OK;
     arena_init(&arena, 0);
-    e = refresh_replay(v, after->schemas == before.schemas, &arena, cost);
+    origin.same_schema = after->schemas == before.schemas;
+    e = refresh_replay(v, &origin, &arena, cost);
     arena_fini(&arena);
     return e;
 }

@@ -204,6 +204,15 @@ def test_a_row_that_was_committed_after_the_snapshot_is_read_anew_without_a_wait
     assert locks(db)["waits"] == 0
 
 
+def test_a_query_with_node_local_values_conflicts_only_if_its_tables_have_changed(db):
+    for change, conflicts in ("UPDATE w SET v = 5", False), ("UPDATE child SET n = 5", True):
+        late = begin(db, "SELECT sqlite_version(), n FROM child")
+        begin(db, add(1), change, "COMMIT")
+        assert late.send(add(1)).get("error", "").startswith("transaction conflict") == conflicts
+        late.send("COMMIT")
+    assert db.one(read(1)) == 13
+
+
 def test_a_write_of_another_kind_ignores_locks_and_commit_notices(db):
     holder = begin(db, read(1) + LOCK, add(1))
     db.execute(add(1))
