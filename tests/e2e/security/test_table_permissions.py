@@ -164,6 +164,24 @@ def test_only_objects_of_main_have_the_rights_of_the_schema(app):
     assert_hides(app.result("ALTER TABLE app_t ADD CHECK(json_extract('{}', (SELECT max(v) FROM secret)))")["error"], "a constraint")
 
 
+LEAK = "(SELECT json_extract('{}', max(v)) FROM secret)"
+
+
+@pytest.mark.parametrize("kind", ["VIEW app_x AS %s", "TRIGGER app_x AFTER DELETE ON app_t BEGIN %s; END"])
+def test_a_stored_name_of_a_common_table_expression_never_reaches_the_table(app, kind):
+    queries = [f"SELECT 1 UNION SELECT 2 ORDER BY 1 COLLATE NOCASE LIMIT {LEAK}", f"SELECT 1 UNION SELECT 2 LIMIT {LEAK}", f"SELECT 1 LIMIT {LEAK}",
+               f"SELECT {LEAK} UNION SELECT 2 ORDER BY 1 COLLATE NOCASE", f"SELECT 2 UNION SELECT {LEAK} ORDER BY 1 COLLATE NOCASE",
+               f"SELECT sum(1) OVER w WINDOW w AS (ORDER BY {LEAK})", f"SELECT sum(1) OVER (PARTITION BY {LEAK})",
+               f"SELECT sum(1) OVER (w ORDER BY 1) WINDOW w AS (PARTITION BY {LEAK})", f"SELECT sum(1) FILTER (WHERE {LEAK})",
+               f"SELECT group_concat(id ORDER BY {LEAK}) FROM app_t", f"SELECT * FROM json_each({LEAK})", f"VALUES(1), ({LEAK})",
+               f"SELECT 1 FROM (app_t a JOIN app_t b ON {LEAK}) JOIN app_t c", f"SELECT 1 FROM app_t GROUP BY {LEAK} ORDER BY {LEAK}"]
+    for query in queries:
+        for scope in "", "WITH secret(v) AS (SELECT '$') ":
+            statements = ["BEGIN", "CREATE " + kind % (scope + query), "SELECT * FROM app_x", "SELECT * FROM app_x UNION SELECT 1",
+                          "DELETE FROM app_t WHERE id IN (SELECT 1 UNION SELECT 2)", "ROLLBACK"]
+            assert_hides(app.post("/db/request", statements).text, scope + query)
+
+
 def test_errors_and_counters_reveal_no_hidden_row(app):
     for sql in ["SELECT * FROM report WHERE json_extract('{}', v)", "SELECT * FROM (SELECT * FROM report) WHERE json_extract('{}', v)",
                 "SELECT v FROM report GROUP BY v HAVING json_extract('{}', v)", "SELECT * FROM report, json_each('{}', v)"]:
