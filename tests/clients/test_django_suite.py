@@ -41,6 +41,7 @@ EXCLUDED = {
     "it expects FOR UPDATE as a clause instead of a comment": "select_for_update.tests.SelectForUpdateTests.test_for_update_after_from",
     "it expects that select_for_update() does not lock an absent row":
         "get_or_create.tests.UpdateOrCreateTransactionTests.test_creation_in_transaction",
+    "it expects a list of modes without LOCKING": "backends.sqlite.tests.TestTransactionMode.test_invalid_transaction_mode",
     "it counts protobuf's descriptors as leaked objects": "select_related.tests.SelectRelatedTests.test_select_related_memory_leak",
     "it expects a probe for JSON functions, which every server has":
         "backends.sqlite.test_features.FeaturesTests.test_supports_json_field_operational_error",
