@@ -119,6 +119,13 @@ format: ## clang-format every source
 docs: all ## regenerate the flags, metrics, shell and HTTP API pages in docs/reference
 	@$$(/usr/bin/python3 -c 'import yaml' 2>/dev/null && echo /usr/bin/)python3 tests/lib/generate-docs --write
 flags: docs
+bench-locks: ## compare row locks, the write lease and PostgreSQL (ARGS=--help)
+	@bash deploy/build/install-packages $(PACKAGES) python3
+	@$(MAKE) --no-print-directory all
+	@python3 -B tests/bench/row_locks.py $(ARGS)
+
+.PHONY: bench-locks
+
 bench: ## run the benchmarks (ARGS=--help lists options)
 	@bash deploy/build/install-packages $(PACKAGES) python3 $(if $(findstring stats,$(ARGS)),valgrind) $(if $(findstring network,$(ARGS)),iproute2 openssl) \
 	    $(if $(findstring overload,$(ARGS)),python3-matplotlib)

@@ -27,6 +27,7 @@ def main() -> None:
     parser.add_argument("--only", choices=["operations", "tpcc", "instructions"], help="default: the first two; the last needs Valgrind")
     parser.add_argument("--baseline", nargs=3, metavar=("NAME", "SERVER", "JAR"), help="also measure another release")
     parser.add_argument("--small", action="store_true", help="run TPC-C with a tenth of one warehouse")
+    parser.add_argument("--nodes", type=int, choices=[1, 3], default=1, help="for TPC-C; PostgreSQL gets as many; default: 1")
     parser.add_argument("--profiles", type=Path, metavar="DIRECTORY", help="keep Callgrind's profiles")
     args = parser.parse_args()
     releases = [java.Release("rqlited", RQLITED, f"{java.BUILD}/rqlited-jdbc.jar")]
@@ -43,7 +44,8 @@ def main() -> None:
                     operations(directory, release, args.rounds or 7, args.milliseconds or 500)
             if args.only in (None, "tpcc"):
                 print("\nTPC-C\n", flush=True)
-                tpcc.rates(directory, releases, tpcc.SMALL if args.small else tpcc.FULL, args.rounds or 3, args.milliseconds or 2000)
+                tpcc.rates(directory, releases, tpcc.SMALL if args.small else tpcc.FULL, args.nodes,
+                           args.rounds or 3, args.milliseconds or 2000)
             if args.only == "instructions":
                 tpcc.instructions(directory, releases, args.profiles)
         finally:

@@ -113,11 +113,11 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, base, flags=(), binary=RQLITED):
+    def __init__(self, base, flags=(), binary=RQLITED, wrapper=()):
         self.nodes = []
         for i in (1, 2, 3):
             join = ["-join", "127.0.0.1:%d" % self.nodes[0].raft] if self.nodes else []
-            node = Node(base, [*flags, *join], i, binary)
+            node = Node(base, [*flags, *join], i, binary, wrapper=wrapper)
             node.start()
             self.nodes.append(node)
         until = time.monotonic() + 30

@@ -6,6 +6,7 @@ import re
 import subprocess
 import sys
 import tomllib
+from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -27,6 +28,8 @@ def command(language: str) -> list[Path]:
     if language == "Go":
         output("go", "build", "-o", BUILD / "go", cwd=SOURCE, env=os.environ | {"CGO_ENABLED": "0"})
         return [BUILD / "go"]
+    if language == "Django":
+        return [django_python(), SOURCE / "django_locks.py"]
     project = tomllib.loads(Path(ROOT, "clients/python/pyproject.toml").read_text())["project"]
     if not (BUILD / "python/bin/pip").exists():
         output("/usr/bin/python3", "-m", "venv", BUILD / "python")
@@ -58,9 +61,9 @@ def dsn(*nodes: Node) -> str:
 
 
 class Application:
-    def __init__(self, language: str, address: str, clients: int, driver: str = "rqlited") -> None:
+    def __init__(self, language: str, address: str, clients: int, driver: str = "rqlited", arguments: Sequence[str] = ()) -> None:
         self.driver, self.writes = driver, 0
-        words = [*command(language), driver, address]
+        words = [*command(language), driver, address, *arguments]
         # The caller's PG* variables would change the drivers' settings.
         env = {name: value for name, value in os.environ.items() if not name.startswith("PG")} | {"PYTHONPATH": f"{ROOT}/clients/python"}
         self.processes: list[Any] = [subprocess.Popen(each, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=env)

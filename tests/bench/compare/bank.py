@@ -6,7 +6,7 @@ from .run import series, verify
 
 ACCOUNTS, TELLERS, BRANCHES = 200_000, 100, 10
 # Each operation draws its parameters uniformly, from 1 to these limits.
-RANGES = {"account": ACCOUNTS, "first": ACCOUNTS - 99, "teller": TELLERS, "branch": BRANCHES, "delta": 5000}
+RANGES = {"account": ACCOUNTS, "customer": 1000, "first": ACCOUNTS - 99, "teller": TELLERS, "branch": BRANCHES, "delta": 5000}
 
 
 @dataclass(frozen=True)

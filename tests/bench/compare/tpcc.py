@@ -1,23 +1,22 @@
 """A workload in the manner of TPC-C through JDBC: rates beside PostgreSQL, and the server's instructions."""
 import re
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing
 from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
 
-from nodes import ROOT, Node, process_cpu
+from nodes import Cluster, Node, process_cpu
 
-from . import java, postgres
+from . import java, postgres, relay
 from .instructions import OUR_MARK, callgrind
 
 
@@ -35,6 +34,8 @@ class Case(NamedTuple):
 FULL, SMALL = Size(4, 100_000, 3000), Size(1, 10_000, 300)
 CASES = Case(1, 0), Case(16, 0), Case(16, 1)
 WARM_UP_SLICES = 8
+BASELINE_MODES = "", "concurrent=true"
+OUR_MODES = *BASELINE_MODES, "locking=true&merge_inserts=true"  # pgjdbc merges inserts too
 REFERENCE = "PostgreSQL, `READ COMMITTED`"
 # Sequential scans and promoted predicate locks cause false conflicts at SERIALIZABLE.
 POSTGRES_SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "jit": "off", "random_page_cost": 1.1,
@@ -86,38 +87,34 @@ class Sample(NamedTuple):
     client_ms: float
 
 
-@contextmanager
-def delayed(relay: Path, port: int, round_trip_ms: int) -> Iterator[int]:
-    """A port that leads to the given one."""
-    if not round_trip_ms:
-        yield port
-        return
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        with subprocess.Popen([*java.OWN_SESSION, str(relay), str(port), str(round_trip_ms * 1000)], stdin=listener.fileno()) as process:
-            try:
-                yield listener.getsockname()[1]
-            finally:
-                process.kill()
+def loaded_nodes(directory: Path, release: java.Release, client: Client, count: int = 1) -> list[Node]:
+    """The leader comes first."""
+    if count == 1:
+        leader, followers = Node(tempfile.mkdtemp(dir=directory), [], binary=release.server, wrapper=java.OWN_SESSION), []
+        leader.start()
+    else:
+        leader, followers = Cluster(tempfile.mkdtemp(dir=directory), binary=release.server, wrapper=java.OWN_SESSION).leader()
+    client.call("load", java.our_url(leader.http))
+    for node in leader, *followers:
+        with closing(HTTPConnection("127.0.0.1", node.http)) as http:
+            http.request("POST", "/snapshot")
+            http.getresponse().read()
+    return [leader, *followers]
 
 
-def loaded_node(directory: Path, release: java.Release, client: Client) -> Node:
-    node = Node(tempfile.mkdtemp(dir=directory), [], binary=release.server, wrapper=java.OWN_SESSION)
-    node.start()
-    client.call("load", java.our_url(node.http))
-    with closing(HTTPConnection("127.0.0.1", node.http)) as http:
-        http.request("POST", "/snapshot")
-        http.getresponse().read()
-    return node
+def total_cpu(nodes: list[Node]) -> float:
+    return sum(node.cpu() for node in nodes)
 
 
-def start_systems(stack: ExitStack, directory: Path, releases: list[java.Release], size: Size) -> Iterator[System]:
+def start_systems(stack: ExitStack, directory: Path, releases: list[java.Release], size: Size, count: int) -> Iterator[System]:
     for release in releases:
         client = stack.enter_context(closing(Client(release.jar, size)))
-        node = loaded_node(directory, release, client)
-        yield System(client, node.http, java.our_url, node.cpu, node.settle,
-                     {release.name: "", f"{release.name}, `concurrent=true`": "concurrent=true"})
+        nodes = loaded_nodes(directory, release, client, count)
+        modes = {f"{release.name}, `{options}`" if options else release.name: options
+                 for options in (OUR_MODES if release is releases[0] else BASELINE_MODES)}
+        yield System(client, nodes[0].http, java.our_url, partial(total_cpu, nodes), nodes[0].settle, modes)
     settings = [f"ALTER SYSTEM SET {name} = '{value}'" for name, value in POSTGRES_SETTINGS.items()]
-    server = stack.enter_context(postgres.running(directory, setup=settings))
+    server = stack.enter_context(postgres.running(directory, standbys=count - 1, setup=settings))
     client = stack.enter_context(closing(Client(releases[0].jar, size)))
     port = int(server.env["PGPORT"])
     client.call("load", java.postgres_url(server, port))
@@ -138,12 +135,12 @@ def measure(system: System, slice_ms: int) -> Sample:
                   (system.cpu() - server) * 1000 / completed, client_ns / 1e6 / completed)
 
 
-def measure_case(systems: list[System], case: Case, relay: Path, rounds: int, slice_ms: int) -> dict[str, list[Sample]]:
+def measure_case(systems: list[System], case: Case, rounds: int, slice_ms: int) -> dict[str, list[Sample]]:
     samples = defaultdict(list)
     with ExitStack() as stack:
         modes = []
         for system in systems:
-            port = stack.enter_context(delayed(relay, system.port, case.round_trip_ms))
+            port = stack.enter_context(relay.delayed(system.port, case.round_trip_ms))
             modes += [(system, title, system.url(port, options)) for title, options in system.modes.items()]
         for turn in range(1 + rounds):
             for system, title, url in modes[::-1 if turn % 2 else 1]:
@@ -163,24 +160,22 @@ def report(case: Case, samples: dict[str, list[Sample]]) -> None:
               f"| {typical.server_ms:.2f} | {typical.client_ms:.2f} |", flush=True)
 
 
-def rates(directory: Path, releases: list[java.Release], size: Size, rounds: int, slice_ms: int) -> None:
-    relay = directory / "delay_relay"
-    subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", "-o", str(relay), f"{ROOT}/tests/bench/delay_relay.c"], check=True)
+def rates(directory: Path, releases: list[java.Release], size: Size, nodes: int, rounds: int, slice_ms: int) -> None:
     with ExitStack() as stack:
-        systems = list(start_systems(stack, directory, releases, size))
+        systems = list(start_systems(stack, directory, releases, size, nodes))
         for system in systems:  # one client leaves a core to the JIT compiler
             system.client.call("connect", system.url(system.port, ""), 1)
             measure(system, WARM_UP_SLICES * slice_ms)
         print("| Clients | System | Transactions/s | Ratio | Aborted | Server CPU (ms) | Client CPU (ms) |\n" + "| --- " * 7 + "|")
         for case in CASES:
-            report(case, measure_case(systems, case, relay, rounds, slice_ms))
+            report(case, measure_case(systems, case, rounds, slice_ms))
         for system in systems:
             system.client.call("check", system.url(system.port, ""))
 
 
 def count_instructions(directory: Path, release: java.Release, profiles: Path | None) -> Iterator[float]:
     with closing(Client(release.jar, SMALL)) as client:
-        node = loaded_node(directory, release, client)
+        node, = loaded_nodes(directory, release, client)
         node.post("/db/execute", ["CREATE TABLE event (id INTEGER PRIMARY KEY, account INTEGER, note TEXT)"])
         node.stop()
         node.wrapper = callgrind(directory, OUR_MARK)
