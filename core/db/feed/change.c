@@ -9,7 +9,7 @@
 #include "core/db/sql/text.h"
 
 /* Field numbers. */
-enum { OP = 1, TABLE, NEW_ID, OLD_ID, COLUMNS, BEFORE, AFTER, SQL, LEGACY, KEYS };
+enum { OP = 1, TABLE, NEW_ID, OLD_ID, COLUMNS, BEFORE, AFTER, SQL, LEGACY, KEYS, OWNER };
 
 static size_t change_id_size(int64_t id)
 {
@@ -21,6 +21,7 @@ size_t change_size(const struct change *c)
     size_t size = 2 + change_id_size(c->new_id) + change_id_size(c->old_id);
 
     if (c->table) size += wire_bytes_size(strlen(c->table));
+    if (c->owner) size += wire_bytes_size(strlen(c->owner));
     if (c->sql) size += wire_bytes_size(c->sql_len);
     if (c->legacy_alter_table) size += c->foreign_keys ? 4 : 2;
     for (size_t i = 0; i < c->n; i++) {
@@ -84,6 +85,7 @@ size_t change_try_pack(uint8_t *out, size_t capacity, const struct change *c)
         p = wire_put_number(p, WIRE_TAG(LEGACY, WIRE_VARINT), 1);
         if (c->foreign_keys) p = wire_put_number(p, WIRE_TAG(KEYS, WIRE_VARINT), 1);
     }
+    if (c->owner) p = change_put_text(p, end, OWNER, c->owner, strlen(c->owner));
     return p ? (size_t)(p - out) : 0;
 }
 
@@ -157,6 +159,7 @@ static int change_take_rows(struct db_conn *c, const char *table, const struct s
            (!ids || (rc = sqlite3_step(ids)) == SQLITE_ROW)) {
         const struct change row = {.op = CHANGE_INSERT,
                                    .table = table,
+                                   .owner = tapped_owner(c->sqlite, table),
                                    .new_id = ids ? sqlite3_column_int64(ids, 0) : 0,
                                    .n = t->n,
                                    .columns = t->names,
@@ -199,7 +202,7 @@ int change_schema(struct db_conn *c, const char *condition, const char *name,
         const char *closing, *of = (const char *)sqlite3_column_text(s, 1);
 
         rc = SQLITE_OK;
-        if (!name && of && tapped_is_shadow(c->sqlite, of)) continue;
+        if (!name && of && tapped_owner(c->sqlite, of)) continue;
         /* SQLite takes the first statement only.  A copy would run the rest. */
         ddl.sql_len = ddl.sql ? sql_statement(ddl.sql, strlen(ddl.sql), &closing) : 0;
         rc = !ddl.sql ? SQLITE_NOMEM : take(arg, &ddl) ? SQLITE_OK : SQLITE_ABORT;

@@ -19,7 +19,7 @@ enum change_op {
 
 struct change { /* what is zero is left out */
     enum change_op op;
-    const char *table;
+    const char *table, *owner;
     int64_t new_id, old_id;
     size_t n; /* of each of the next three */
     const char *const *columns;

@@ -44,7 +44,8 @@ WRITES = [
     "INSERT INTO app_t SELECT * FROM secret", "INSERT INTO secret VALUES(5, 5)", "UPDATE secret SET v = 0", "DELETE FROM secret",
     "REPLACE INTO shared VALUES(1, 1)", "UPDATE app_t SET v = s.v FROM secret s", "DELETE FROM app_t RETURNING (SELECT max(v) FROM secret)",
     "INSERT INTO app_t VALUES(1, 1) ON CONFLICT DO UPDATE SET v = (SELECT max(v) FROM secret)", "INSERT INTO inbox VALUES(1) RETURNING *",
-    "DELETE FROM inbox WHERE v", "UPDATE inbox SET v = v + 1", "INSERT INTO docs(docs) VALUES('rebuild')",
+    "DELETE FROM inbox WHERE v", "UPDATE inbox SET v = v + 1", "UPDATE inbox SET v = oid",
+    "INSERT INTO docs(docs) VALUES('rebuild')",
     "UPDATE sqlite_sequence SET name = 'app_t' WHERE name = 'counted'", "UPDATE sqlite_sequence SET name = 'counted' WHERE name = 'app_t'",
     "DELETE FROM sqlite_sequence WHERE name IN ('app_t', 'counted')", "DELETE FROM sqlite_sequence", "DELETE FROM sqlite_stat1",
 ]
@@ -62,6 +63,7 @@ DEFINITIONS = [
     "CREATE TEMP TRIGGER x AFTER INSERT ON secret BEGIN SELECT 1; END",
     "CREATE VIRTUAL TABLE app_x USING fts5(v, content=secret)", "CREATE VIRTUAL TABLE app_x USING FTS5(v, C = 'secret')",
     'CREATE VIRTUAL TABLE app_x USING fts4(v, content="secret")', "CREATE VIRTUAL TABLE app_x USING fts5vocab(docs, row)",
+    "CREATE VIRTUAL TABLE app_x USING fts4(v, compress=trim, UNCOMPRESS='rtreecheck')",
     "CREATE VIRTUAL TABLE temp.x USING fts5vocab(main, docs, row)", "CREATE VIRTUAL TABLE temp.x USING dbstat",
     "CREATE VIRTUAL TABLE temp.x USING fts5(v, content=app_v)", "ATTACH ':memory:' AS x", "VACUUM", "ANALYZE", "REINDEX", "PRAGMA optimize",
     "PRAGMA user_version = 3", "PRAGMA auto_vacuum = 1",
@@ -137,7 +139,7 @@ def test_ordinary_sql_works_on_own_tables(app):
         "INSERT INTO app_p(v) VALUES('word') RETURNING *", "INSERT INTO app_c VALUES(1, '[1,0]')", "INSERT INTO app_r VALUES(1, 2, 3)",
         "ALTER TABLE app_p ADD w NOT NULL DEFAULT 1 CHECK(w)", "DROP VIEW app_v", "ALTER TABLE app_p RENAME w TO x", "ALTER TABLE app_p DROP x",
         "ALTER TABLE app_r RENAME TO app_r2", "CREATE TEMP TABLE secret AS SELECT * FROM app_f_data", "DELETE FROM secret", "DROP TABLE secret",
-        "UPDATE sqlite_sequence SET seq = 5 WHERE name IN ('app_p')", "UPDATE inbox SET v = 1", "DELETE FROM inbox",
+        "UPDATE sqlite_sequence SET seq = 5 WHERE name IN ('app_p')", "UPDATE inbox SET v = true", "DELETE FROM inbox",
         "PRAGMA table_info(secret)", "SELECT * FROM sqlite_schema s, pragma_index_list(s.name)", "PRAGMA integrity_check(app_p)",
     ]:
         c.run(sql)
@@ -191,6 +193,27 @@ def test_errors_and_counters_reveal_no_hidden_row(app):
     for name, send in ROUTES.items():
         app.node.execute(f"REPLACE INTO secret VALUES({CANARY_ID}, '{CANARY}')")
         assert_hides(send(app, "UPDATE app_t SET v = last_insert_rowid() RETURNING v") + send(app, "DELETE FROM inbox"), name)
+
+
+def test_no_error_depends_on_a_hidden_row(app):
+    c = Connection(app)
+    c.run("CREATE TEMP TABLE g(k)", f"INSERT INTO g VALUES('{CANARY}')", "ALTER TABLE g ADD failing AS (json(k))")
+    for condition in [f"CASE WHEN v = '{CANARY}' THEN json('x') END", f"v = '{CANARY}' AND +id = date(json('x'))", "CASE WHEN v = k THEN failing END"]:
+        assert c.run("SELECT id FROM g CROSS JOIN report WHERE " + condition) == []
+    assert "secret_v (v>?)" in str(c.run("EXPLAIN QUERY PLAN SELECT * FROM report WHERE v > date('now', '-1 day')"))
+
+
+def test_a_stream_gives_only_shadow_tables_the_permissions_of_another_table(cluster, tmp_path):
+    node = start(cluster, tmp_path, {"app": ["query:app_*", "query:words", "query:docs_*", "changes"]})
+    since = node.post("/db/execute?raft_index", ["CREATE TABLE app_config(k, v)"]).json["raft_index"]
+    node.execute("CREATE VIRTUAL TABLE words USING fts5(v)", "CREATE VIRTUAL TABLE docs USING fts5(v)", "INSERT INTO words VALUES('permitted')",
+                 f"INSERT INTO docs VALUES('{CANARY}')", "INSERT INTO app_config VALUES('ordinary', 1)", "CREATE TABLE app_t AS SELECT 'last'")
+    for query, end in (f"since={since}", "app_t"), ("snapshot", "ready"):
+        with Stream(node, query, User(node, "app").headers) as stream:
+            text = ""
+            while end not in text:
+                text += repr(stream.message())
+        assert "permitted" in text and "ordinary" in text and "docs_" not in text, query
 
 
 def test_a_virtual_table_cannot_adopt_a_forbidden_table(cluster, tmp_path):

@@ -3,6 +3,8 @@
 
 enum { ACCESS_PREPARE_TRUSTED = 0x40 }; /* in the Parse of a trigger of main */
 
+static const char *shadow_owner(const Table *table);
+
 void access_set_policy(sqlite3 *db, struct access_policy *policy)
 {
     db->access = policy;
@@ -39,23 +41,9 @@ static bool access_is_temp(const sqlite3 *db, const Schema *schema)
 /* The name whose permissions apply to a table. */
 static const char *access_owner(const Table *table)
 {
-    const char *owner = table->zName;
-    size_t longest = 0;
+    const char *owner = shadow_owner(table);
 
-    if (!(table->tabFlags & TF_Shadow)) return owner;
-    for (HashElem *e = sqliteHashFirst(&table->pSchema->tblHash); e;
-         e = sqliteHashNext(e)) {
-        const Table *other = sqliteHashData(e);
-        size_t len = strlen(other->zName);
-
-        if (!IsVirtual(other) || len <= longest ||
-            plain_sqlite3_strnicmp(table->zName, other->zName, (int)len) != 0 ||
-            table->zName[len] != '_')
-            continue;
-        owner = other->zName;
-        longest = len;
-    }
-    return owner;
+    return owner ? owner : table->zName;
 }
 
 static bool access_table(Parse *parse, enum access_kind kind, const Table *table)
@@ -97,10 +85,14 @@ static bool access_write(Parse *parse, const Table *table, bool reads)
            (!(reads || parse->bReturning) || access_table(parse, ACCESS_QUERY, table));
 }
 
-static int access_find_name(Walker *walker, Expr *expr)
+/* Not every identifier is a column: TRUE is one too. */
+static int access_find_column(Walker *walker, Expr *expr)
 {
-    (void)walker;
-    return expr->op == TK_ID || expr->op == TK_DOT ? WRC_Abort : WRC_Continue;
+    if (expr->op != TK_ID) return expr->op == TK_DOT ? WRC_Abort : WRC_Continue;
+    return sqlite3ColumnIndex(walker->u.pTab, expr->u.zToken) >= 0 ||
+                   sqlite3IsRowid(expr->u.zToken)
+               ? WRC_Abort
+               : WRC_Continue;
 }
 
 /* Is it a literal that names a table which the user may write? */
@@ -141,8 +133,9 @@ static bool access_change(Parse *parse, const Table *table, ExprList *changes,
         access_own_counters(parse, table, changes, where))
         return true;
     Walker walker = {.pParse = parse,
-                     .xExprCallback = access_find_name,
-                     .xSelectCallback = sqlite3SelectWalkFail};
+                     .xExprCallback = access_find_column,
+                     .xSelectCallback = sqlite3SelectWalkFail,
+                     .u.pTab = (Table *)table};
 
     return access_write(parse, table,
                         reads || where || sqlite3WalkExprList(&walker, changes));
@@ -232,13 +225,33 @@ static bool access_is_barrier(const Parse *parse, const SrcItem *item)
            !access_is_temp(parse->db, item->pSTab->pSchema);
 }
 
+static bool access_never_fails(const char *function)
+{
+    static const char *const names[] = {
+        "current_date", "current_time", "current_timestamp",
+        "date",         "datetime",     "julianday",
+        "lower",        "time",         "unixepoch",
+        "upper"};
+
+    for (size_t i = 0; i < ArraySize(names); i++)
+        if (plain_sqlite3StrICmp(function, names[i]) == 0) return true;
+    return false;
+}
+
+/* Even a constant call runs only when a row reaches it. */
 static int access_find_failure(Walker *walker, Expr *expr)
 {
+    (void)walker;
     switch (expr->op) {
     case TK_FUNCTION:
+        return access_never_fails(expr->u.zToken) ? WRC_Continue : WRC_Abort;
+    case TK_COLUMN:
+        return expr->y.pTab && expr->iColumn >= 0 &&
+                       (expr->y.pTab->aCol[expr->iColumn].colFlags & COLFLAG_VIRTUAL)
+                   ? WRC_Abort
+                   : WRC_Continue;
     case TK_CONCAT:
-    case TK_RAISE:
-        return sqlite3ExprIsConstant(walker->pParse, expr) ? WRC_Prune : WRC_Abort;
+    case TK_RAISE: return WRC_Abort;
     default: return WRC_Continue;
     }
 }
@@ -442,6 +455,22 @@ static char *access_module_source(const char *module, const char *argument, bool
     return name;
 }
 
+/* FTS4 calls the functions that these two options name. */
+static void access_module_function(Parse *parse, const char *module, const char *argument,
+                                   int *rc)
+{
+    if (sqlite3StrICmp(module, "fts4") != 0 ||
+        (sqlite3_strnicmp(argument, "compress=", 9) != 0 &&
+         sqlite3_strnicmp(argument, "uncompress=", 11) != 0))
+        return;
+    char *name = sqlite3Fts5Strndup(rc, strchr(argument, '=') + 1, -1);
+
+    if (!name) return;
+    sqlite3Fts3Dequote(name);
+    (void)access_ask(parse, ACCESS_FUNCTION, name, NULL);
+    sqlite3_free(name);
+}
+
 /* A module's own statements are not checked, so those of a TEMP table could read a TEMP view
  * with more than its user's rights. */
 static void access_new_virtual_table(Parse *parse, const Table *table)
@@ -464,6 +493,7 @@ static void access_new_virtual_table(Parse *parse, const Table *table)
         else if (name && *name)
             access_stored_source(parse, name);
         sqlite3_free(name);
+        access_module_function(parse, arguments[0], arguments[i], &rc);
     }
     if (rc != SQLITE_OK) sqlite3OomFault(parse->db);
     if (!is_temp) access_shadows(parse, table, table->zName);

@@ -122,3 +122,20 @@ int sqlite3IsReadOnly(Parse *p, Table *t, Trigger *trigger)
     sqlite3ErrorMsg(p, "table %s may not be modified", t->zName);
     return 1;
 }
+
+/* The name of a shadow table's virtual table, which is a prefix of its own. Otherwise NULL. */
+static const char *shadow_owner(const Table *table)
+{
+    char *name = table->zName;
+
+    if (!(table->tabFlags & TF_Shadow)) return NULL;
+    for (size_t len = strlen(name); len-- > 0;) {
+        if (name[len] != '_') continue;
+        name[len] = '\0'; /* for the look-up, which must not fail for lack of memory */
+        const Table *owner = sqlite3HashFind(&table->pSchema->tblHash, name);
+
+        name[len] = '_';
+        if (owner && IsVirtual(owner)) return owner->zName;
+    }
+    return NULL;
+}
