@@ -72,6 +72,9 @@ enum err table_grants_finish(struct auth_user *u, const struct auth_user *everyb
                                      "query:", "all, query, execute, backup or load");
     if ((u->limited & AUTH_EXECUTE) && (plain & (AUTH_EXECUTE | AUTH_LOAD)))
         return table_grants_conflict(why, "execute: and schema:", "all, execute or load");
+    /* A member receives all data, and writes with its own authority. */
+    if (u->limited && (plain & (AUTH_JOIN | AUTH_JOIN_READ_ONLY)))
+        return table_grants_conflict(why, "table", "join or join-read-only");
     /* The patterns of everybody take nothing from a user with the plain permission. */
     for (const char *end; line && !e; line = *end ? end + 1 : NULL) {
         end = strchrnul(line, '\n');

@@ -306,6 +306,7 @@ def test_the_previous_release_never_runs_a_limited_request(cluster, tmp_path, pr
 @pytest.mark.parametrize("own,everybody", [
     (["query:a", "query"], []), (["query:a", "execute"], []), (["query:a"], ["backup"]), (["query:a", "all"], []), (["schema:a", "load"], []),
     (["execute:a"], ["execute"]), (["execute"], ["query:a"]), (["query:"], []), (["query:a\nquery"], []),
+    (["query:a"], ["join"]), (["execute:a", "join-read-only"], []),
 ])
 def test_a_users_file_with_ineffective_patterns_is_invalid(tmp_path, own, everybody):
     (tmp_path / "users").write_text(json.dumps([{"username": "u", "password": "p", "perms": own}, {"username": "*", "perms": everybody}]))
@@ -314,7 +315,7 @@ def test_a_users_file_with_ineffective_patterns_is_invalid(tmp_path, own, everyb
 
 
 def test_the_patterns_of_everybody_add_to_those_of_a_user(cluster, tmp_path):
-    node = start(cluster, tmp_path, {"*": ["query:a"], "app": ["query:b"]})
+    node = start(cluster, tmp_path, {"*": ["query:a"], "app": ["query:b"], "node": ["join"]})
     node.execute(*(f"CREATE TABLE {name}(v)" for name in "abc"))
     for name, readable in {"unknown": "a", "app": "ab", "root": "abc"}.items():
         assert "".join(t for t in "abc" if "error" not in User(node, name).result("SELECT * FROM " + t, "/db/query")) == readable
