@@ -17,5 +17,7 @@ struct db;
  * since reads verify each page's checksum. pace_until_ms: as for trickle_file(). */
 void dbfile_flush(const struct db *d, uint64_t epoch, uint64_t index,
                   uint64_t pace_until_ms);
+/* Any thread. Only its trickle_file(), while checkpoints go on. */
+void dbfile_trickle(const struct db *d, uint64_t until_ms);
 
 #endif
