@@ -42,6 +42,8 @@ def is_in_arrival_order(step, outcome):
 CORRECTIONS = [
     (LATEST, lambda step, new: "foreign_keys = OFF" in str(step) and new.error.startswith("transaction lost"),
      "the PRAGMA now reaches its transaction, and so is the first to find that lost"),
+    (LATEST, lambda step, new: "transaction lost: this leader does not have it, as after" in new.error,
+     "the error no longer names a route that a driver's user cannot call"),
 ]
 
 

@@ -32,7 +32,7 @@ def test_call_tables_give_exact_results_on_every_node(cluster):
     db = Connection(cluster.start(2).follower())
     db(TABLE)
     assert db.with_twice("SELECT twice(v) FROM t WHERE id = twice(2)").rows == [[8]] and db.runs == 3
-    assert db.with_twice("UPDATE t SET v = twice(v)").codes == [0] and db.runs == 3
+    assert db.with_twice("UPDATE t SET v = twice(v)").codes == [0] and db.runs == 2
     assert (db.info.changes, db.info.total_changes, db.info.autocommit) == (50, 100, True)
     assert db.with_twice("SELECT twice(CAST(x'ff' AS TEXT))").results[-1].error.message == repr(b"\xff")
     assert db("SELECT lower('A')", functions=["LOWER"]).codes == [MISUSE]

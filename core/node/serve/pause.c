@@ -18,11 +18,9 @@ enum {
 
 static void pause_release(struct serve *s, struct request *c)
 {
-    if (s->closing)
-        request_fail(c, ERR_NOT_OPEN, "store not open");
-    else if (raft_role(s->o.raft) != RAFT_LEADER)
+    if (!s->closing && raft_role(s->o.raft) != RAFT_LEADER)
         request_fail(c, ERR_NOT_LEADER, "not leader"); /* the router forwards it */
-    else if (s->pause.is_final)
+    else if (s->closing || s->pause.is_final)
         request_fail(c, ERR_NOT_OPEN, "store not open");
     else
         c->resume(c, NULL);

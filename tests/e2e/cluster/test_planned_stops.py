@@ -2,6 +2,7 @@
 import signal
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 from conftest import wait_until
@@ -61,7 +62,7 @@ def test_a_handover_fails_no_transaction_of_busy_clients(cluster, cause):
         time.sleep(0.03)  # the application's work
         outcomes.append(db.send("COMMIT"))
 
-    with repeating(*(lambda db=Connection(node): transact(db) for node in cluster.nodes * 2), pause=0):
+    with repeating(*(partial(transact, Connection(node)) for node in cluster.nodes * 2), pause=0):
         wait_until(lambda: len(outcomes) > 20, "transactions")
         if cause == "priority":
             cluster.add("-raft-priority", "1")
