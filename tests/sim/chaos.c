@@ -583,6 +583,10 @@ static void power_cycle(struct sim *w)
 /* The later stages need a leader that stays, so no handover may be due. */
 static bool end_handovers(struct sim *w)
 {
+    if (w->step_downs) { /* they wait for open transactions */
+        sim_run_until(w, w->now + (uint64_t)(SERVE_BRIEF_MS + STABLE_MS) * MS);
+        if (w->violation[0] || !chaos_converge(w, CALM_MS)) return false;
+    }
     if (!w->c.handovers) return true;
     for (int i = 0; i < HOSTS; i++) w->hosts[i].priority = 0;
     power_cycle(w);

@@ -18,7 +18,7 @@ struct errand {
     struct host *h;
     const char *what;
     struct arena arena;
-    bool answered;
+    bool answered, steps_down;
     struct host *removes; /* may be NULL */
     uint64_t first_joins; /* of that host, at the beginning */
     union {
@@ -44,6 +44,7 @@ static void settled(struct request *c)
     if (e->answered) sim_violated(e->h->w, "%s answers \"%s\" twice", e->h->id, e->what);
     e->answered = true;
     e->h->errands--;
+    e->h->w->step_downs -= e->steps_down;
     sim_say(e->h->w, 2, e->h, "%s: %s", e->what, c->why.code ? c->why.text : "fine");
     arena_fini(&e->arena);
     free(e);
@@ -92,9 +93,18 @@ static void reap(struct host *h)
     serve_reap(node_serve(h->node), &begin(h, "fold your snapshots")->u.base);
 }
 
-static void step_down(struct host *h)
+static struct errand *begin_step_down(struct host *h)
 {
     struct errand *e = begin(h, "let another lead");
+
+    e->steps_down = true;
+    h->w->step_downs++;
+    return e;
+}
+
+static void step_down(struct host *h)
+{
+    struct errand *e = begin_step_down(h);
 
     if (sim_chance(h->w, 500)) e->u.step_down.id = h->w->hosts[sim_below(h->w, HOSTS)].id;
     e->u.step_down.wait = sim_chance(h->w, 500);
@@ -123,7 +133,7 @@ static void content_check(struct host *h)
 
 void requests_hand_over(struct host *h, const struct host *to)
 {
-    struct errand *e = begin(h, "let another lead");
+    struct errand *e = begin_step_down(h);
 
     e->u.step_down.id = to ? to->id : NULL;
     serve_transfer_leadership(node_serve(h->node), &e->u.base);

@@ -449,6 +449,7 @@ struct sim {
     struct host *victim;         /* whose database is hurt, in this run */
     struct host *outdated;  /* a voter whose release has no read leases; may be NULL */
     size_t removals;        /* of members, that are not answered yet */
+    unsigned step_downs;    /* requests without a response yet */
     struct host *candidate; /* of a story: nobody else's timer makes it campaign */
     struct character c;
     uint64_t max_steps;
