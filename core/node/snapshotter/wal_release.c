@@ -211,7 +211,8 @@ uint64_t wal_release_run(struct wal_release *w, uint64_t now_ms)
     const bool stops = need == SPACE_WAL_SHORT && s->o.node->on_disk &&
                        raft_role(s->o.raft) != RAFT_LEADER;
 
-    atomic_store_explicit(&w->stops_follower, stops, memory_order_relaxed);
+    /* This runs after each turn, and a store would take the gate's cache line. */
+    if (stops != atomic_load(&w->stops_follower)) atomic_store(&w->stops_follower, stops);
     if (stops) snapshots_release_wal_soon(s);
     if (need == SPACE_WAL_AMPLE) return UINT64_MAX;
     uint64_t hold_ms = room_limit_hold(room, now_ms);
