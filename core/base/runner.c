@@ -280,6 +280,16 @@ void runner_defer(runner_task *task, void *arg, enum runner_level needs)
     if (!deferred) task(arg, false);
 }
 
+void runner_flush(void)
+{
+    struct runner *r = current.runner;
+
+    if (!r) return;
+    pthread_mutex_lock(&r->lock);
+    if (!r->in_task && runner_is_driver(r)) runner_hand_off(r, RUNNER_NONE);
+    pthread_mutex_unlock(&r->lock);
+}
+
 size_t runner_pending(void)
 {
     struct runner *r = current.runner;

@@ -54,6 +54,10 @@ typedef void runner_task(void *arg, bool run_inline);
  * A turn must not wait for a deferred task, and arg must stay valid until the call. */
 void runner_defer(runner_task *task, void *arg, enum runner_level needs);
 
+/* Before a turn waits for something slow: leave the deferred tasks to their own threads.
+ * In an inline task it does nothing, because the standby covers a stall there. */
+void runner_flush(void);
+
 /* In a turn or an inline task: the number of deferred tasks. */
 size_t runner_pending(void);
 

@@ -6,6 +6,7 @@
 #include "core/base/clock.h"
 #include "core/base/lane.h"
 #include "core/base/list.h"
+#include "core/base/runner.h"
 #include "core/net/rpc/loop.h"
 #include "core/node/repair/room.h"
 
@@ -157,6 +158,7 @@ void wal_lane_run_own_jobs(struct wal_lane *w)
         struct why why = {0};
         uint64_t begun = clock_mono_ns(w->o.clock);
 
+        runner_flush(); /* reads must not wait for a disk that may hang */
         atomic_store(&w->syncs_itself, true);
         (void)wal_lane_use_wal(w, jobs, &why);
         atomic_store(&w->syncs_itself, false);

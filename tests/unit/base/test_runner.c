@@ -109,6 +109,27 @@ static void the_loop_and_later_tasks_continue_while_a_task_blocks(void **state)
     sem_destroy(&f.release);
 }
 
+static enum runner_level defer_and_flush(void *arg)
+{
+    struct fixture *f = arg;
+
+    runner_defer(count_call, f->probes, RUNNER_SHARED);
+    runner_flush();
+    f->turns = f->probes[0].handed_off;
+    return RUNNER_STOP;
+}
+
+static void a_flush_hands_tasks_off_before_the_turn_ends(void **state)
+{
+    struct fixture f = {0};
+
+    (void)state;
+    start(&f.runner, defer_and_flush, &f);
+    runner_free(f.runner);
+    assert_int_equal(f.turns, 1);
+    assert_int_equal(f.probes[0].ran_inline + f.probes[0].handed_off, 1);
+}
+
 enum { MESSAGES = 20000 };
 
 struct stream {
@@ -157,6 +178,7 @@ int main(void)
         cmocka_unit_test(another_thread_hands_a_task_off_at_once),
         cmocka_unit_test(each_task_runs_once_and_inline_only_if_the_turn_allows),
         cmocka_unit_test(the_loop_and_later_tasks_continue_while_a_task_blocks),
+        cmocka_unit_test(a_flush_hands_tasks_off_before_the_turn_ends),
         cmocka_unit_test(a_lane_keeps_its_order_when_turns_move_between_threads),
     };
 
