@@ -55,7 +55,7 @@ def check_dates():
     rows = [(str(at), str(at.date()), str(at.time())) for at in moments]
     # Now() writes milliseconds, and other programs may add an offset or a T.
     rows += [(None,) * 3, ("2023-03-26 00:59:59.120", None, "00:59:59.120"), ("2023-03-26 01:00:00+00:00", None, None),
-             ("2023-03-26T01:00:00", None, None)]
+             ("2023-03-26T01:00:00", None, None), (None, "0000-00-00", None)]
 
     def fill(alias):
         with connections[alias].cursor() as cursor:
@@ -78,6 +78,13 @@ def check_dates():
             same(lambda orders: orders.filter(Q(at__date=date(2023, 3, 26)) | Q(at__time__lt="00:01:00.5") | Q(at__week_day=1) |
                                               Q(at__quarter=2, at__hour__gte=12)).values_list("pk"), zone)
             same(lambda orders: orders.values(month=functions.TruncMonth("at")).annotate(Count("pk")).order_by("month"), zone)
+
+    for text in "2023-1-05 10:00:00", "2023-01-5 10:00:00", "2023-01-05 9:00:00", "2023-01-05 10:00:5.25":
+        fetch("default", "UPDATE shop_order SET at = %s, day = '2023-1-5', time = '9:00:00' WHERE id = 1", text)
+        for zone in "UTC", "Europe/Berlin":
+            with timezone.override(zone):
+                for lookup in *naive, *zoned:
+                    assert outcome(list, Order.objects.filter(pk=1).values_list(lookup)) is OperationalError, (text, zone, lookup)
 
 
 def check_durations():
@@ -233,7 +240,9 @@ def check_schema():
         coupons.create()
         coupons.bulk_create([Coupon(), Coupon(code="given")])
         with connections[alias].cursor() as cursor:
-            return list(coupons.values()), connections[alias].introspection.get_constraints(cursor, "shop_coupon")
+            constraints = connections[alias].introspection.get_constraints(cursor, "shop_coupon")
+        # Django lists a column once for each mention in a CHECK.
+        return list(coupons.values()), {name: {**each, "columns": set(each["columns"])} for name, each in constraints.items()}
 
     ours, expected = map(observe, ("default", "file"))
     assert ours == expected, (ours, expected)
