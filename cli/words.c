@@ -28,8 +28,7 @@ const char *words_advice(const char *error)
 {
     return error && strstr(error, "leader not found")
                ? "Try again in a few seconds. A leader needs most of the voters: .nodes "
-                 "shows "
-                 "who is missing, and .consistency none reads without one.\n"
+                 "shows which are missing, and .consistency none reads without one.\n"
                : "";
 }
 

@@ -674,7 +674,7 @@ static enum err client_explain(struct exchange *x, CURLcode code, struct why *wh
         return why_set(why, ERR_UNREACHABLE, "request timed out");
     case CURLE_COULDNT_RESOLVE_HOST: return why_set(why, ERR_UNREACHABLE, "no such host");
     case CURLE_GOT_NOTHING:
-        return why_set(why, ERR_UNREACHABLE, "connection closed without answer");
+        return why_set(why, ERR_UNREACHABLE, "connection closed without a response");
     case CURLE_UNSUPPORTED_PROTOCOL: /* "HTTP/0.9": an answer without a head */
         return why_set(why, ERR_UNREACHABLE,
                        "it does not speak HTTP; the Raft port, perhaps? The HTTP port is "
@@ -812,10 +812,10 @@ static enum err client_unknown_outcome(const struct client *c,
 
     if (fate == FATE_RUNS)
         return why_set(why, ERR_UNREACHABLE,
-                       "no answer within %.*s (-t); it may still be running", (int)len,
+                       "no response within %.*s (-t); it may still be running", (int)len,
                        limit);
-    return why_set(why, ERR_UNREACHABLE,
-                   "%.400s: nobody knows whether it was carried out", cause);
+    return why_set(why, ERR_UNREACHABLE, "%.400s: it may or may not have been executed",
+                   cause);
 }
 
 /* Without TLS, credentials go only to a host that has answered in plain HTTP. rqlite, nginx
@@ -951,7 +951,7 @@ static enum err client_send_to_each_host(struct client *c,
         if (*worst && !client_may_repeat(c, request))
             return client_unknown_outcome(c, request, *worst, cause.text, why);
         if (c->n_hosts == 1)
-            return why_set(why, e, "no answer from %s: %s", c->hosts[0], cause.text);
+            return why_set(why, e, "no response from %s: %s", c->hosts[0], cause.text);
         logger_warn(c->logger, "client",
                     "host '%s' is unavailable, retrying with the next available host: %s",
                     c->hosts[host], cause.text);
@@ -1023,10 +1023,9 @@ enum err client_send(struct client *c, const struct client_request *request,
     reply->doubtful =
         fate && request->effect != CLIENT_READS && strcmp(request->method, "GET") != 0;
     if (e == ERR_CANCELLED && reply->doubtful && request->effect != CLIENT_NAMED)
-        return why_set(
-            why, e,
-            "request canceled, but it may have been carried out all the same; if "
-            "it still runs, the next write waits for it");
+        return why_set(why, e,
+                       "request canceled, but it may still have been executed; if it "
+                       "still runs, the next write waits for it");
     if (e == ERR_UNREACHABLE && fate && request->effect == CLIENT_WRITES_ONCE)
         return client_unknown_outcome(c, request, fate,
                                       c->n_hosts == 1

@@ -40,7 +40,7 @@ static void pasted_set_back(struct pasted_switch *w, struct session *s)
     w->turned = false;
     session_warn("PRAGMA %s is set back to %s%s", w->before.name,
                  w->before.on ? "ON" : "OFF",
-                 session_has_connection(s) ? "" : ", as it holds for everybody");
+                 session_has_connection(s) ? "" : ", as it applies to all clients");
 }
 
 void pasted_leave_out(struct pasted *p, struct session *s, const char *sql)
@@ -55,7 +55,7 @@ void pasted_end(const struct pasted *p)
 {
     for (const struct pasted_switch *w = p->all; w < p->all + p->n; w++)
         if (w->turned)
-            session_warn("the paste has left PRAGMA %s=%s for everybody: PRAGMA %s=%s "
+            session_warn("the paste has left PRAGMA %s=%s for all clients: PRAGMA %s=%s "
                          "sets it back",
                          w->before.name, w->before.on ? "OFF" : "ON", w->before.name,
                          w->before.on ? "ON" : "OFF");

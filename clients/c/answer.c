@@ -40,12 +40,13 @@ void answer_feed(struct answer *a, const Rqlite__Results *m)
 
 static enum rqlite_code answer_no_memory(struct rqlite_error *error)
 {
-    return client_set_error(error, RQLITE_NOMEM, "out of memory for an answer");
+    return client_set_error(error, RQLITE_NOMEM, "out of memory for a response");
 }
 
 static enum rqlite_code answer_out_of_place(struct rqlite_error *error, const char *what)
 {
-    return client_set_error(error, RQLITE_PROTOCOL, "answer with %s out of place", what);
+    return client_set_error(error, RQLITE_PROTOCOL, "response with %s out of place",
+                            what);
 }
 
 static enum rqlite_code columns_event(struct answer *a, const Rqlite__Columns *m,
@@ -182,7 +183,7 @@ static enum rqlite_code answer_read_event(struct answer *a, const Rqlite__Event 
                                 (const char *)e->request_failed.data);
     default:
         return client_set_error(error, RQLITE_PROTOCOL,
-                                "answer with an event of unknown kind");
+                                "response with an event of unknown kind");
     }
     if (code) return code;
     if (a->open) {

@@ -132,7 +132,7 @@ static void call_give_up(struct rqlite_call *c)
     else if (f->text[0])
         call_end(c, RQLITE_UNREACHABLE, false, f->text);
     else
-        call_end(c, RQLITE_TIMEOUT, false, "no node answered in time");
+        call_end(c, RQLITE_TIMEOUT, false, "no node responded in time");
 }
 
 static void call_on_timer(evutil_socket_t fd, short what, void *arg)
@@ -218,8 +218,8 @@ static void call_tx_attempt_failed(struct rqlite_call *c, const struct net_resul
     if (e != ERR_BUSY) nodes_failed(c->node);
     if (c->begun && !c->may_resume) { /* what was given out cannot be taken back */
         call_end(c, c->commits ? RQLITE_UNKNOWN : RQLITE_ABORTED, c->commits,
-                 c->commits ? "the answer to COMMIT broke off: the outcome is unknown"
-                            : "transaction lost: an answer broke off");
+                 c->commits ? "the response to COMMIT was cut off: the outcome is unknown"
+                            : "transaction lost: a response was cut off");
         return;
     }
     answer_again(&c->answer);
@@ -249,7 +249,7 @@ static void call_on_done(struct net_request *r, const struct net_result *result)
     else if (result->why.code != ERR_OK)
         call_attempt_failed(c, result);
     else if (!c->answer.done || c->answer.open)
-        call_end(c, RQLITE_PROTOCOL, c->writes_data, "answer without an end");
+        call_end(c, RQLITE_PROTOCOL, c->writes_data, "response without an end");
     else
         call_end(c, RQLITE_OK, false, "");
 }

@@ -132,7 +132,10 @@ enum rqlite_code nodes_init(struct rqlite *db, const char *list,
         address[len] = '\0';
         n = nodes_node_for(db, address, "");
         if (n == NULL)
-            return client_set_error(error, RQLITE_NOMEM, "no room for node %s", address);
+            return client_set_error(error, RQLITE_NOMEM,
+                                    "cannot add node %s: too many nodes, too long an "
+                                    "address, or out of memory",
+                                    address);
         if (nodes_channel(n, &why)) /* it checks the address's form */
             return client_set_error(error, code_of(why.code), "%s", why.text);
         n->is_listed = true;

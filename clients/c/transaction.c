@@ -101,7 +101,7 @@ static enum rqlite_code transaction_admit(const struct rqlite_tx *tx, bool asks,
         return client_set_error(error, RQLITE_INVALID, "the transaction is committed");
     if (tx->state == TX_IN_DOUBT) {
         (void)client_set_error(error, RQLITE_UNKNOWN,
-                               "the transaction's COMMIT was not answered: commit again");
+                               "the transaction's COMMIT got no response: commit again");
         if (error) error->unknown = true;
         return RQLITE_UNKNOWN;
     }

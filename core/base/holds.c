@@ -68,6 +68,6 @@ enum err holds_leave_room(const struct hold *hold, const char *dir, uint64_t byt
     if (!hold->further || dir == NULL || io_ask_room(dir, bytes, NULL) == ERR_OK)
         return ERR_OK;
     return why_set(why, ERR_BUSY,
-                   "the disk has room for one backup of each client only: try again when "
-                   "the other is over");
+                   "free disk space allows only one backup per client: try again when "
+                   "the other has finished");
 }

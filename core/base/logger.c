@@ -129,9 +129,10 @@ static void logger_put_line(struct logger *l, const void *line, size_t len)
     lost = outlet.stuck ? 0 : atomic_exchange(&outlet.lost, 0);
     pthread_mutex_unlock(&outlet.lock);
     if (lost)
-        logger_warn(l, "log",
-                    "%llu lines were lost, as nobody read them, or for want of room",
-                    lost);
+        logger_warn(
+            l, "log",
+            "%llu lines were lost, as the log's reader was too slow or its disk was full",
+            lost);
 }
 
 /* --- JSON -------------------------------------------------------------------------- */

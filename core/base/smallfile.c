@@ -86,10 +86,10 @@ enum err smallfile_load(struct smallfile *f, struct io *io, const char *dir,
     e = io_read_stored(io, file, 0, f->text, f->size - 1, &f->len, why);
     io->ops->close(file);
     f->text[e ? 0 : f->len] = '\0';
-    if (e == ERR_CORRUPT) return err_wrap(why, e, "%s is damaged", path);
+    if (e == ERR_CORRUPT) return err_wrap(why, e, "%s is corrupt", path);
     if (e || smallfile_is_sound(f)) return e;
     f->text[0] = '\0';
-    return why_set(why, ERR_CORRUPT, "%s is damaged", path);
+    return why_set(why, ERR_CORRUPT, "%s is corrupt", path);
 }
 
 void smallfile_put_aside(struct io *io, const char *dir, const char *name)

@@ -263,9 +263,9 @@ static enum err datadir_read_format(struct datadir *d, struct why *why)
     if (format > FORMAT)
         return why_set(
             why, ERR_UNSUPPORTED,
-            "%s was written by a newer rqlited (format %u; this one knows %u): "
-            "start that version, take a backup there and boot an empty data "
-            "directory with it (see docs/operations.md, \"Moving from rqlite\")",
+            "%s was written by a newer rqlited (format %u; this one knows %u): start "
+            "that version, take a backup there and boot an empty data directory with it "
+            "(see docs/getting-started/migrate-from-rqlite.md)",
             d->path, format, (unsigned)FORMAT);
     d->format = format;
     return ERR_OK;

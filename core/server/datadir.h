@@ -16,7 +16,7 @@
 /* The refusal of rqlite's directory, as a format that takes its path. */
 #define DATADIR_FOREIGN                                                                  \
     "%s holds data of another rqlite version; take a backup there and load it here "     \
-    "(see docs/operations.md, \"Moving from rqlite\")"
+    "(see docs/getting-started/migrate-from-rqlite.md)"
 
 struct datadir {
     char *path;      /* owned; as given on the command line */

@@ -241,7 +241,7 @@ enum err otlp_message_read(struct arena *a, const void *data, size_t len, struct
         pb_unpack_bounded(&answer, &otlp__export_metrics_service_response__descriptor, a,
                           data, len, ANSWER_FIELDS_MAX, why);
 
-    if (e) return err_wrap(why, e, "its answer cannot be read");
+    if (e) return err_wrap(why, e, "its response cannot be read");
     part = answer->partial_success;
     if (!part || (part->rejected_data_points == 0 && !*part->error_message))
         return ERR_OK;

@@ -59,7 +59,7 @@ static enum err unpack_failed(struct unpack *u, struct why *why)
         return why_set(why, u->gzip_failed.code, "%s", u->gzip_failed.text);
     if (!text) text = "no reason is given";
     return why_set(why, ERR_CORRUPT,
-                   "it is damaged, cut short, or no %s that can be read (%.*s)",
+                   "it is corrupt, cut short, or no %s that can be read (%.*s)",
                    u->gzip ? "tar.gz" : "zip", (int)strcspn(text, "\n"), text);
 }
 
@@ -76,7 +76,7 @@ static la_ssize_t unpack_inflate(struct archive *archive, void *arg, const void 
     if (n < 0 || code != Z_OK)
         why_set(&u->gzip_failed, ERR_CORRUPT, "it is %s",
                 code == Z_BUF_ERROR    ? "cut short"
-                : code == Z_DATA_ERROR ? "damaged"
+                : code == Z_DATA_ERROR ? "corrupt"
                                        : "not readable");
     else if ((u->inflated += n) > UNPACK_BYTES_MAX)
         unpack_too_big(&u->gzip_failed);

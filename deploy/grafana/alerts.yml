@@ -8,7 +8,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} does not respond."
       - alert: RqliteTargetsGone
         # Without targets no other rule has anything to look at.
         expr: >-
@@ -18,7 +18,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'Prometheus finds no node of {{ or $labels.job "any cluster" }} to ask.'
+          summary: 'Prometheus finds no node of {{ or $labels.job "any cluster" }} to scrape.'
       - alert: RqliteNoLeader
         expr: >-
           count by (namespace, job) (up{job=~".*rqlite.*"})
@@ -26,7 +26,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has no leader that answers, so it takes no writes."
+          summary: "{{ $labels.job }} has no leader that responds, so it takes no writes."
       - alert: RqliteSeveralLeaders
         expr: sum by (namespace, job) (rqlite_raft_state{state="Leader"}) > 1
         for: 2m
@@ -116,18 +116,18 @@ groups:
         expr: rqlite_replica_split == 1
         labels: {severity: critical}
         annotations:
-          summary: "The voters of {{ $labels.job }} have different data, and no majority can tell who is right."
+          summary: "The voters of {{ $labels.job }} have different data, and no majority agrees."
       - alert: RqliteReplicaDiffered
         expr: increase(rqlite_replica_differences_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} had other data than the majority, and heals itself."
+          summary: "{{ $labels.instance }} had other data than the majority, and repairs itself."
       - alert: RqliteHealingTakesLong
         expr: rqlite_replica_healing == 1
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot make its database anew; its /readyz says why."
+          summary: "{{ $labels.instance }} cannot rebuild its database; its /readyz says why."
       - alert: RqliteEntrySkipped
         expr: delta(rqlite_raft_skipped_entries[1h]) > 0
         labels: {severity: warning}
@@ -173,7 +173,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has no room for another copy of the database, or will be full in a day."
+          summary: "The disk of {{ $labels.instance }} has no space for another copy of the database, or will be full in a day."
       - alert: RqliteDatabaseOutgrowsItsRoom
         expr: rqlite_sqlite_room_bytes < rqlite_sqlite_db_bytes / 4
         for: 15m
@@ -192,7 +192,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is slow, or does not answer."
+          summary: "The disk of {{ $labels.instance }} is slow, or does not respond."
       - alert: RqliteSnapshotsFail
         expr: increase(rqlite_snapshots_failed_total[30m]) > 2
         labels: {severity: warning}

@@ -322,8 +322,8 @@ static enum err cdc_send_gap(struct cdc *c, uint64_t to, struct why *why)
     if (repeats_tell(&c->said, ABOUT_GAP, ERR_NOT_FOUND, chore_now_ns() / 1000000, more))
         logger_error(c->chore.logger, "cdc-service",
                      "no voter%s has the changes of entries %" PRIu64 " to %" PRIu64
-                     " any more: %s is told of the gap",
-                     c->lacks_ns ? " that answers" : "", c->taken + 1, to,
+                     " any more: %s is notified of the gap",
+                     c->lacks_ns ? " that responds" : "", c->taken + 1, to,
                      c->config.shown);
     batch_add_gap(&c->batch, c->taken + 1, to, clock_wall_ns(clock_real()) / 1000000);
     if (cdc_send(c, !c->lacks_ns, why)) return why->code;

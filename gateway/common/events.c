@@ -168,7 +168,8 @@ static void events_on_time(void *hub)
     h->leaderless = router_has_leader(h->router, &why) ? 0 : h->leaderless + 1;
     if (h->leaderless >= LEADERLESS_BEATS)
         events_fail_all(
-            h, "leader not found: this node hears of no changes; go on at another");
+            h,
+            "leader not found: this node receives no changes; continue on another node");
     for (struct list *l = h->all.next, *next; l != &h->all; l = next) {
         next = l->next;
         events_beat(LIST_ITEM(l, struct events, link));

@@ -45,7 +45,7 @@ const BY_PAGE = {'X-Requested-With': 'console'};
 
 /* No answer, or a part of one: what was asked may have been done. */
 class Unanswered extends Error {
-  constructor(what = '') { super('The node cannot be reached' + (what && ': nobody knows whether ' + what) + '.'); }
+  constructor(what = '') { super('The node cannot be reached' + (what && ': it is unknown whether ' + what) + '.'); }
 }
 
 const unanswered = e => { throw e.name === 'AbortError' ? e : new Unanswered(); };
@@ -417,8 +417,8 @@ async function setBack(were, done, left, unsure, run) {
 /* What to say of an error, and of a write that may have been carried out all the same. */
 function outcomeOf(e, reads, what) {
   if (e.name === 'AbortError') return reads ? 'Cancelled.'
-    : 'Cancelled, but ' + what + ' may be carried out all the same if it finishes before the cancel arrives. Check the data.';
-  return (e instanceof Unanswered && !reads ? new Unanswered(what + ' was carried out') : e).message;
+    : 'Cancelled, but ' + what + ' may still be executed if it finishes before the cancel arrives. Check the data.';
+  return (e instanceof Unanswered && !reads ? new Unanswered(what + ' was executed') : e).message;
 }
 
 const selection = () => $('sql').value.slice($('sql').selectionStart, $('sql').selectionEnd);

@@ -21,7 +21,7 @@ function showAge(isOld) {
   document.body.classList.toggle('old', isOld);
   $('old').hidden = !isOld;
   if (!isOld) Seen.at = new Date();
-  else $('old').replaceChildren('This node does not respond.', Seen.at ? ' The figures are old, from ' + Seen.at.toLocaleTimeString() + '.' : '',
+  else $('old').replaceChildren('This node does not respond.', Seen.at ? ' The metrics are old, from ' + Seen.at.toLocaleTimeString() + '.' : '',
     links.length ? ' Other nodes:' : '', ...links.flatMap(link => [' ', link]));
 }
 
@@ -49,7 +49,7 @@ async function loadNodes() {
   const [nodes, lag] = await Promise.all([pollNodes(), poll('metrics').then(parseLags).catch(() => new Map()), loadReadLeases()]);
   const badge = (text, kind) => el('span.badge.' + kind, {}, text), unseen = nodes.some(n => n.leader) ? 'known to the leader' : '–';
   $('nodes').replaceChildren(el('div.card.scroll', {}, plainTable('Nodes of the cluster',
-    ['Node', 'Role', 'Reachable', 'HTTP', 'Raft', 'Answers in', 'Behind', 'Version'],
+    ['Node', 'Role', 'Reachable', 'HTTP', 'Raft', 'Response time', 'Behind', 'Version'],
     nodes.map(n => [el('strong', {}, n.id),
       n.leader ? badge('Leader', 'good') : n.voter ? badge('Voter', 'info') : badge('Read replica', 'warn'),
       n.reachable ? badge('yes', 'good') : el('span', {}, badge('no', 'bad'), ' ', el('span.error', {}, n.error || '')),

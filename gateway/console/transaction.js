@@ -81,7 +81,7 @@ const Transaction = {
       none: ['', '', ''],
       open: ['warn', 'Transaction open.', 'Only what you run here sees its changes, until you commit.'],
       lost: ['bad', 'Transaction lost.', 'None of it is kept, and nothing is run until you roll back.'],
-      unsure: ['bad', 'Outcome unknown.', 'Commit again to hear what has become of the transaction: it is never done twice.'],
+      unsure: ['bad', 'Outcome unknown.', 'Commit again to get the outcome: the transaction is never applied twice.'],
     }[state];
     $('tx').hidden = state === 'none';
     $('tx').className = 'bar banner ' + kind;
@@ -114,7 +114,7 @@ const Transaction = {
   whyNot(sql) {
     const {kind} = controlOf(sql);
     if (this.state === 'lost' && kind !== 'rollback') return 'the transaction is lost. ROLLBACK ends it.';
-    if (this.state === 'unsure' && !endsTransaction(kind)) return 'nobody knows whether the transaction was committed. COMMIT asks again.';
+    if (this.state === 'unsure' && !endsTransaction(kind)) return 'it is unknown whether the transaction was committed. Repeat COMMIT to find out.';
     return '';
   },
 
@@ -171,7 +171,7 @@ const Transaction = {
     const unsure = this.state === 'unsure';
     await Connection.rollback(signal);
     this.become('none');
-    if (unsure) throw new Error('The transaction is over, but its COMMIT may have been carried out: look at the data.');
+    if (unsure) throw new Error('The transaction is over, but its COMMIT may have been applied: check the data.');
     return {results: [{}]};
   },
 

@@ -21,7 +21,7 @@ enum err observe_new(struct observe **out, struct gateway_thread *t, struct why 
     struct observe *o = calloc(1, sizeof *o);
     enum err e = ERR_OK;
 
-    if (!o) return why_set(why, ERR_NOMEM, "out of memory for a thread's figures");
+    if (!o) return why_set(why, ERR_NOMEM, "out of memory for a thread's metrics");
     o->id_state = rand_entropy();
     if (t->gateway->options.access_log) e = access_log_open(&o->log, t, why);
     if (e) {

@@ -264,8 +264,8 @@ enum err origin_check(const struct http_request *r, const struct origin_rules *r
         if (origin.n == 0 || (origin.n == 4 && memcmp(origin.s, "null", 4) == 0))
             origin = (struct span){"ORIGIN", 6};
         return why_set(why, ERR_UNAUTHORIZED,
-                       "refused, since a page of another origin asks for it: start the "
-                       "node with -http-allow-origin %.*s if that page may",
+                       "refused, since a page of another origin sent the request: start "
+                       "the node with -http-allow-origin %.*s if that page may",
                        origin_brief(origin), origin.s);
     }
     if (open && !origin_is_ours(to.host, rules)) {

@@ -887,7 +887,7 @@ void gateway_stop(struct gateway *g, unsigned grace_ms)
         logger_warn(g->logger, "http",
                     "closing connections whose requests have not finished");
     if (!server_order(g, ORDER_CLOSE, CLOSE_WAIT_MS))
-        logger_error(g->logger, "http", "a gateway thread does not answer");
+        logger_error(g->logger, "http", "a gateway thread does not respond");
 }
 
 void gateway_drain(struct gateway *g)

@@ -45,11 +45,26 @@ CORRECTIONS = [
     (LATEST, lambda step, new: "transaction lost: this leader does not have it, as after" in new.error,
      "the error no longer names a route that a driver's user cannot call"),
 ]
+# Parts of the latest release's errors that are now worded differently. The beginnings, which programs match, are not among them.
+REWORDED = {
+    "others have changed what it was told": "another write changed data that this transaction read",
+    "another row has got an id that it was told": "a rowid assigned to this transaction was taken by another write",
+    "nothing of it was done, so run it again from its beginning": "nothing was applied; retry the whole transaction",
+    "nothing of it was done, and this leader does not have it; run it again from its beginning":
+        "this leader does not have it; nothing was applied; retry the whole transaction",
+    "the server could not carry it out": "the server could not execute the request",
+}
+
+
+def reworded(text):
+    for old, new in REWORDED.items():
+        text = text.replace(old, new)
+    return text
 
 
 def is_break(release, step, released, candidate):
     """A step that failed may now succeed, provided that it stores nothing else. Otherwise its error stays the same."""
-    if released == candidate:
+    if candidate in (released, released._replace(error=reworded(released.error))):
         return False
     if released.error and not candidate.error:
         return isinstance(step, Backlog) and not is_in_arrival_order(step, candidate)
@@ -158,7 +173,7 @@ def assert_same(released, candidate, setup="this server"):
     differences = []
     for (label, occurrence), old in released.items():
         new = candidate.get((label, occurrence), "(missing)")
-        if new == old or has_only_corrected_values(old, new):
+        if new in (old, reworded(old)) or has_only_corrected_values(old, new):
             continue
         if not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
             start = max(0, len(os.path.commonprefix([old, new])) - 80)

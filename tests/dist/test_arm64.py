@@ -79,4 +79,4 @@ def test_a_mixed_cluster_opens_released_directories_and_stays_equal_under_either
             wait_until(lambda node=node, written=written: rows(node) == written, "equal rows on node " + node.id)
         releases.wait_equal_hashes(cluster)
     # A repair would also make the rows equal.
-    assert [line for node in cluster.nodes for line in node.log().splitlines() if "made anew" in line] == []
+    assert [node.id for node in cluster.nodes if node.has_rebuilt()] == []

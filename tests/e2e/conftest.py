@@ -301,6 +301,10 @@ class Node:
             f.seek(getattr(self, "log_start", 0))
             return f.read().decode("utf-8", "replace")
 
+    def has_rebuilt(self):
+        """Whether the current run has logged a rebuild of its database. v1.7.0 says "made anew"."""
+        return bool(re.search("database (file )?(is|was|has been) (being |to be )?rebuilt|made anew", self.log()))
+
     def wait_end(self, timeout=PATIENCE):
         status = self.process.wait(timeout)
         self.process = None

@@ -55,7 +55,7 @@ class Wan:
         leader = self.cluster.leader()
         # Within a second of an older voter's join, the node thread syncs the lowered version, and sends no heartbeats meanwhile.
         if self.previous_release and "held_back_by" in leader.get("/status?key=store.rules").json:
-            leader.wait_log("writes follow rules")
+            leader.wait_log(", not the newest (")
         self.reset_elections()
         return sorted(self.nodes, key=lambda node: node is not leader)
 

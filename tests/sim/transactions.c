@@ -162,7 +162,7 @@ static void commit_answered(struct sim *w, const struct call *c)
     if (t->leased && code == ERR_ABORTED &&
         strstr(c->q.base.why.text, "transaction conflict"))
         sim_violated(w, "transaction %" PRIu64 " conflicts under the write lease", t->id);
-    if (all_lock(w) && strstr(c->q.base.why.text, "others have changed what it was told"))
+    if (all_lock(w) && strstr(c->q.base.why.text, "another write changed data"))
         sim_violated(w, "transaction %" PRIu64 " conflicts under row locks", t->id);
     if (code != ERR_OK && code != ERR_ABORTED) return;
     t->committed |= code == ERR_OK;

@@ -481,7 +481,7 @@ class Connection(connections.Connection):
             response = self._fetch_response(method, uri, body=body, headers=headers)
             text = response.read().decode("utf-8")
         except (OSError, http.client.HTTPException) as e:
-            raise _NoAnswer("no answer from %s:%s: %s" % (self.host, self.port, e)) from e
+            raise _NoAnswer("no response from %s:%s: %s" % (self.host, self.port, e)) from e
         if response.status != 200 and not (text.startswith("{") and '"connection"' in text):
             raise _refusal(response.status, text.strip())
         answer = json.loads(text)

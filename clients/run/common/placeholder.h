@@ -17,9 +17,9 @@
 /* Beside a database: the launcher's record of a recovered cluster. */
 #define CLUSTER_RECORD_SUFFIX "-rqlite-cluster"
 #define PLACEHOLDER_REMEDY                                                               \
-    "rebuild the SQLite driver against the system's shared libsqlite3, or use a "        \
-    "client library (see docs/guides/sqlite-applications.md); with --pages, the "        \
-    "program keeps its own SQLite"
+    "rebuild the SQLite driver against the system's shared libsqlite3, or use a client " \
+    "library (see docs/rqlite-run/forwarding.md); with --pages, the program keeps its "  \
+    "own SQLite"
 
 enum placeholder_state {
     PLACEHOLDER_ABSENT,

@@ -335,7 +335,7 @@ static const char *catalog_gap(char out[GAP_MAX], const struct catalog_chain *h,
                  "object %" PRIu64 " (checksum %016" PRIx64 ") is missing%s", first,
                  l->parent, entries);
     else if (image->damaged)
-        snprintf(out, GAP_MAX, "object %" PRIu64 " (checksum %016" PRIx64 ") is damaged",
+        snprintf(out, GAP_MAX, "object %" PRIu64 " (checksum %016" PRIx64 ") is corrupt",
                  image->number, image->sum);
     else if (!l->whole)
         snprintf(out, GAP_MAX,
@@ -368,15 +368,15 @@ static enum err catalog_refuse(const struct catalog_chain *h, const struct link 
     else
         catalog_gap(what, h, gap);
     if (gap > h->links)
-        snprintf(before, sizeof before, "The last good moment is %s",
+        snprintf(before, sizeof before, "The last good point is %s",
                  catalog_moment(moment, gap - 1));
     if (next < end)
         snprintf(after, sizeof after, "; the next good one is %s",
                  catalog_moment(moment, next));
     return why_set(why, ERR_INVALID,
-                   "history %016" PRIx64 " does not have that moment: %s. %s%s",
+                   "history %016" PRIx64 " cannot be restored to that point: %s. %s%s",
                    h->links->history, what,
-                   *before ? before : "There is no good moment before", after);
+                   *before ? before : "There is no earlier good point", after);
 }
 
 static void catalog_describe_chain(const struct catalog_chain *h, struct buf *out)
@@ -473,9 +473,8 @@ static enum err catalog_refuse_time(const struct catalog_chain *h,
     return why_set(why, ERR_CONFLICT,
                    "history %016" PRIx64
                    ": the clock was set back between entries %" PRIu64 " and %" PRIu64
-                   ", so that time does not tell the moment. Restore until an index: by "
-                   "the clock it is %s. "
-                   "See `rqlited restore -list`",
+                   ", so that time is ambiguous. Restore until an index: by the clock it "
+                   "is %s. See `rqlited restore -list`",
                    h->links->history, back[-1].to, back->to, places);
 }
 

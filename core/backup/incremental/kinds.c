@@ -93,9 +93,10 @@ enum err kinds_check(struct store *s, const struct archive_config *c,
     e = kinds_survey(&v, s, c, why);
     if (e == ERR_CANCELLED) return e;
     if (e) {
-        logger_warn(logger, "restore",
-                    "cannot tell whether there is a newer backup of another kind: %s",
-                    why->text);
+        logger_warn(
+            logger, "restore",
+            "cannot determine whether there is a newer backup of another kind: %s",
+            why->text);
         return ERR_OK;
     }
     if (!*c->name) /* the last full one, however it is called */

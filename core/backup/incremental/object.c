@@ -253,7 +253,7 @@ void object_reader_fini(struct object_reader *r)
 static enum err object_damaged(struct object_reader *r, const char *how, struct why *why)
 {
     r->damaged = true;
-    return why_set(why, ERR_CORRUPT, "object %" PRIu64 " is damaged: %s", r->link->number,
+    return why_set(why, ERR_CORRUPT, "object %" PRIu64 " is corrupt: %s", r->link->number,
                    how);
 }
 

@@ -399,7 +399,8 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     copy->name = name;
     e = store_replace(r->store, copy, version, made.version, why);
     copy->name = NULL;
-    if (e == ERR_EXISTS) return err_wrap(why, e, "somebody else has just uploaded");
+    if (e == ERR_EXISTS)
+        return err_wrap(why, e, "another uploader has just replaced the backup");
     if (e) return e;
     memcpy(f->name, name, sizeof name);
     memcpy(f->newest, name, sizeof name);

@@ -528,12 +528,11 @@ static void incremental_say_image(const struct incremental *k, const struct link
                 "history %016" PRIx64 " has a new %s, at entry %" PRIu64, l->history,
                 link_kind_name(l->kind), l->to);
     if (l->image && l->from < l->to)
-        logger_warn(
-            logger, "uploader",
-            "entries %" PRIu64 " to %" PRIu64
-            " had left the log before they could be uploaded: no moment among them "
-            "can be restored",
-            l->from + 1, l->to);
+        logger_warn(logger, "uploader",
+                    "entries %" PRIu64 " to %" PRIu64
+                    " had left the log before they could be uploaded: no point among "
+                    "them can be restored",
+                    l->from + 1, l->to);
 }
 
 static enum err incremental_pack_image(struct incremental *k, enum link_kind kind,

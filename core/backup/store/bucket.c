@@ -341,7 +341,8 @@ static enum err bucket_begin(struct download *d, struct why *why)
         return why_set(why, ERR_CONFLICT, "the object was replaced during the download");
     snprintf(from, sizeof from, "bytes %" PRIu64 "-", d->given);
     if (range && strncmp(range, from, strlen(from)) != 0)
-        return why_set(why, ERR_IO, "the store sends another part than was asked for");
+        return why_set(why, ERR_IO,
+                       "the store sent a different range than the requested one");
     return ERR_OK;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The encryption settings of a backup configuration [encrypted-backups]. Private to
+/* The encryption settings of a backup configuration [backup#encryption]. Private to
  * config.c. */
 #ifndef CORE_BACKUP_STORE_CONFIG_KEYS_H
 #define CORE_BACKUP_STORE_CONFIG_KEYS_H

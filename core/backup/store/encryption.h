@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reading objects that may be encrypted [encrypted-backups]. The first bytes tell whether
+ * Reading objects that may be encrypted [backup#encryption]. The first bytes tell whether
  * one is, and the store's options whether that is acceptable.
  *
  * Blocks, as the store does, on the store's thread.

@@ -125,7 +125,7 @@ static enum err gcs_take_token(struct gcs *g, struct bucket_call *c, struct why 
         return e == ERR_UNREACHABLE ? e : ERR_UNAUTHORIZED;
     }
     if (!*token || strlen(token) >= sizeof g->token || !text_is_plain(token))
-        return why_set(why, ERR_UNAUTHORIZED, "the answer has no \"access_token\"");
+        return why_set(why, ERR_UNAUTHORIZED, "the response has no \"access_token\"");
     strcpy(g->token, token);
     if (fields_count(&lasts, d, "expires_in", NULL) || lasts > HOUR_S) lasts = HOUR_S;
     g->until_ns = clock_mono_ns(clock_real()) +
@@ -374,7 +374,7 @@ static enum err gcs_put_parts(struct gcs *g, struct bucket_call *c,
     e = bucket_ask(&g->b, c, why);
     if (e) return e;
     session = web_header(&c->a, "Location");
-    if (!session) return why_set(why, ERR_INVALID, "the answer names no upload");
+    if (!session) return why_set(why, ERR_INVALID, "the response names no upload");
     while (!done) {
         uint64_t len =
             p->size - at < BUCKET_PART_BYTES ? p->size - at : BUCKET_PART_BYTES;
@@ -432,7 +432,7 @@ static enum err gcs_read_page(const struct doc *page, const char *prefix,
     enum err e = ERR_OK;
 
     if (items ? items->type != DOC_ARRAY : !*fields_text_of(page, "kind"))
-        return why_set(why, ERR_INVALID, "the answer is not a listing of GCS");
+        return why_set(why, ERR_INVALID, "the response is not a listing of GCS");
     if (strlen(next) >= sizeof cursor->token ||
         (*next && strcmp(next, cursor->token) == 0))
         return why_set(why, ERR_INVALID, "the listing does not say how it goes on");

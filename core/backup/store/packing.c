@@ -115,7 +115,7 @@ enum err packing_get(struct store *s, const char *name, const struct store_sink 
 {
     struct unpacking u = {
         s, sink,
-        .gunzip = {packing_deliver, &u, ERR_CORRUPT, .prefix = "it is damaged: gzip"}};
+        .gunzip = {packing_deliver, &u, ERR_CORRUPT, .prefix = "it is corrupt: gzip"}};
     enum err e = encryption_get(s, name, &(struct store_sink){packing_take, &u},
                                 out ? &out->stored : NULL, why);
 

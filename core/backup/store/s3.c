@@ -314,7 +314,7 @@ static enum err s3_begin_parts(struct parts *u, struct why *why)
     s3_describe(u->s, &c, u->of);
     e = bucket_ask(&u->s->b, &c, why);
     if (!e && (!xml_text(s3_answer(&c), "UploadId", u->id, sizeof u->id) || !*u->id))
-        e = why_set(why, ERR_INVALID, "the answer is not one of S3: it names no upload");
+        e = why_set(why, ERR_INVALID, "not an S3 response: it names no upload");
     bucket_call_fini(&c);
     return e;
 }
@@ -344,7 +344,7 @@ static enum err s3_put_part(struct parts *u, unsigned number, uint64_t at, uint6
         buf_printf(&u->list, "<Part><PartNumber>%u</PartNumber><ETag>%s</ETag></Part>",
                    number, tag);
     else if (!e)
-        e = why_set(why, ERR_INVALID, "the answer is not one of S3: it has no ETag");
+        e = why_set(why, ERR_INVALID, "not an S3 response: it has no ETag");
     bucket_call_fini(&c);
     return e ? err_wrap(why, e, "part %u", number) : ERR_OK;
 }
@@ -508,7 +508,7 @@ static enum err s3_list_page(struct store *store, const char *prefix,
     if (!e && s3_has(&c, "ListBucketResult", &page)) {
         e = s3_read_page(page, prefix, cursor, lister, why);
     } else if (!e || (c.a.status == 404 && !s3_says(&c, "NoSuchBucket"))) {
-        if (!e) (void)why_set(why, ERR_INVALID, "the answer is not a listing of S3");
+        if (!e) (void)why_set(why, ERR_INVALID, "the response is not a listing of S3");
         e = bucket_cannot_list(&s->b, why);
     }
     bucket_call_fini(&c);

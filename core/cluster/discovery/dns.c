@@ -177,7 +177,8 @@ static void dns_ask_srv(struct dns_lookup *l)
                         ? EAI_NONAME
                         : EAI_AGAIN);
     else if (n > NS_MAXMSG || !dns_each_srv(message, (size_t)n, l, dns_on_srv))
-        why_set(&a->why, ERR_CORRUPT, "lookup %s: the answer is malformed", l->query.srv);
+        why_set(&a->why, ERR_CORRUPT, "lookup %s: the response is malformed",
+                l->query.srv);
     else if (a->found.n == 0 && a->skipped.code)
         a->why = a->skipped;
     else if (a->found.n == 0)
@@ -257,7 +258,7 @@ static enum err dns_wait(struct dns_lookup *l, const struct discover_wait *w,
             return why_set(why, ERR_CANCELLED, "canceled");
         if (clock_real_ms() >= end)
             return why_set(why, ERR_TIMEOUT,
-                           "lookup %s: the name server has not answered yet",
+                           "lookup %s: the name server has not responded yet",
                            *l->query.service ? l->query.srv : l->query.name);
     }
 }

@@ -105,7 +105,7 @@ static enum err etcd_log_in(struct kv_link *l, struct why *why)
     const char *token = json_string_value(json_object_get(reply, "token"));
 
     if (!e && (token == NULL || !text_is_plain(token)))
-        e = why_set(why, ERR_CORRUPT, "the answer to the login has no token");
+        e = why_set(why, ERR_CORRUPT, "the response to the login has no token");
     if (!e && asprintf(&l->token_header, "Authorization: %s", token) < 0) {
         l->token_header = NULL;
         e = why_set(why, ERR_NOMEM, "out of memory");
@@ -156,7 +156,7 @@ static enum err etcd_get(struct kv_link *l, struct buf *value, struct why *why)
 
     if (!e && pair == NULL) e = ERR_NOT_FOUND;
     if (!e && !kv_unbase64(value, text ? text : ""))
-        e = why_set(why, ERR_CORRUPT, "the value in the answer is not base64");
+        e = why_set(why, ERR_CORRUPT, "the value in the response is not base64");
     json_decref(reply);
     return e;
 }

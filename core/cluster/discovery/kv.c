@@ -58,7 +58,7 @@ enum err kv_refused(const struct web_answer *a, const char *login, struct why *w
 
     if (a->status == 200)
         return why_set(why, ERR_CORRUPT,
-                       "the answer is not one of this store: see its address");
+                       "the response is not from this kind of store: check its address");
     snprintf(line, sizeof line, "%.*s", (int)strcspn(body, "\r\n"), body);
     text_brief(said, line);
     return why_set(why, rights ? ERR_UNAUTHORIZED : ERR_UNREACHABLE,

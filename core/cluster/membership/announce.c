@@ -133,7 +133,7 @@ enum err announce_round(struct announcer *a, uint64_t founds)
 
         if (!t->running || t->silent) continue;
         t->silent = true;
-        (void)why_set(&t->answer, ERR_TIMEOUT, "it does not answer");
+        (void)why_set(&t->answer, ERR_TIMEOUT, "it does not respond");
     }
     return ERR_OK;
 }

@@ -194,7 +194,7 @@ static enum err ask(const struct asker *a, const char *addr, unsigned method,
     q->answer_s = answer_s;
     q->message = message;
     if (node_net(a->node) == NULL)
-        return why_set(&q->why, ERR_UNSUPPORTED, "this node talks to nobody");
+        return why_set(&q->why, ERR_UNSUPPORTED, "this node has no cluster network");
     q->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (q->fd < 0) return why_errno(&q->why, "make an event descriptor");
     if (node_post(a->node, &q->start, ask_deliver_start))

@@ -168,15 +168,15 @@ static void bootstrap_tell_missing(struct group *g, bool last)
         snprintf(hint, sizeof hint, "; %s", g->lookup.text);
     else if (bootstrap_lacks_itself(g))
         snprintf(hint, sizeof hint, "; %s lacks this node's own address",
-                 g->seen ? "the answer of DNS" : "-join");
+                 g->seen ? "the DNS response" : "-join");
     else if (here >= expect && hidden >= expect)
         snprintf(hint, sizeof hint,
-                 "; %zu more in DNS do not answer, and may be a cluster already: start "
+                 "; %zu more in DNS do not respond, and may be a cluster already: start "
                  "them, or take them out of DNS",
                  hidden);
     gathering_list(g->o->gathering, found, sizeof found);
     snprintf(text, sizeof text,
-             "waiting to found a cluster: %zu of %u nodes are here: [%s]%s%s%s", here,
+             "waiting to bootstrap a cluster: %zu of %u nodes are here: [%s]%s%s%s", here,
              expect, found, hint, g->missing[0] ? "; not reached: " : "", g->missing);
     state_set_waiting_for(node_state(g->join->asker.node), text);
     if (last)
@@ -367,7 +367,7 @@ static enum err bootstrap_give_up(struct group *g, struct why *why)
                        g->join->raft_addr);
     return why_set(why, ERR_TIMEOUT,
                    "boot timeout: not all nodes were there in time (the line above says "
-                   "who was). Start them all, and this one again; "
+                   "which were). Start them all, and this one again; "
                    "-bootstrap-expect-timeout is how long they wait for one another");
 }
 

@@ -29,15 +29,14 @@ static void claimed(struct claim *c, const Rqlite__NodeInfo *by)
     char why[700];
 
     node_progress(c->o.node, &mine);
-    snprintf(
-        why, sizeof why,
-        "was started without data and without -join, and has founded a cluster of "
-        "its own, but it is a member of the one that node %.60s at %.100s leads. What "
-        "was written here, %" PRIu64 " entries, is in /db/backup. To take it back there, "
-        "save that backup, stop it, move its data directory aside, and start it with "
-        "-join %.100s. To have it "
-        "go on alone, remove it there, and then the file " DISOWNED " here",
-        by->leader_id, by->leader_addr, mine.last_index, by->leader_addr);
+    snprintf(why, sizeof why,
+             "was started without data and without -join, and has bootstrapped its own "
+             "cluster, but it is a member of the one that node %.60s at %.100s leads. "
+             "What was written here, %" PRIu64
+             " entries, is in /db/backup. To take it back there, save that backup, stop "
+             "it, move its data directory aside, and start it with -join %.100s. To have "
+             "it go on alone, remove it there, and then the file " DISOWNED " here",
+             by->leader_id, by->leader_addr, mine.last_index, by->leader_addr);
     standing_disown(node_standing(c->o.node), why);
     logger_error(c->o.logger, "cluster", "this node %s; until then it takes no requests",
                  why);
@@ -49,13 +48,12 @@ static void claimed(struct claim *c, const Rqlite__NodeInfo *by)
 static void claim_warn(struct claim *c, const Rqlite__NodeInfo *by)
 {
     if (c->warned) return;
-    logger_warn(
-        c->o.logger, "cluster",
-        "this node was started without data and without -join, and has founded a "
-        "cluster of its own, but node %.60s at %.100s has it for a member of "
-        "another, which has no leader without it. If this node has lost its data, "
-        "stop it: docs/operations.md, \"When a majority is lost\"",
-        by->id, by->raft_addr);
+    logger_warn(c->o.logger, "cluster",
+                "this node was started without data and without -join, and has "
+                "bootstrapped its own cluster, but node %.60s at %.100s has it for a "
+                "member of another, which has no leader without it. If this node has "
+                "lost its data, stop it, and see docs/guides/runbooks/quorum-loss.md",
+                by->id, by->raft_addr);
     c->warned = true;
 }
 
@@ -64,7 +62,7 @@ static void claim_warn_used(struct claim *c, const Rqlite__NodeInfo *by)
 {
     logger_warn(
         c->o.logger, "cluster",
-        "this node has founded a cluster of its own, where it goes on, but the one that "
+        "this node has bootstrapped its own cluster, where it goes on, but the one that "
         "node %.60s at %.100s leads has it for a member: remove it there. If it belongs "
         "there and has lost its data, first save what was written here from /db/backup. "
         "Then stop it, move its data directory aside, and start it with -join %.100s",
@@ -76,13 +74,12 @@ static void claim_warn_used(struct claim *c, const Rqlite__NodeInfo *by)
  * it. */
 static void claim_warn_unproved(struct claim *c)
 {
-    logger_warn(
-        c->o.logger, "cluster",
-        "somebody of another cluster looks for a member at this node's address. This "
-        "node was started without data and without -join, and has founded a cluster of "
-        "its own, where it goes on. If it has lost its data, the nodes that you know as "
-        "its cluster still list it in their /nodes: then see docs/operations.md, \"When "
-        "a majority is lost\"");
+    logger_warn(c->o.logger, "cluster",
+                "a node of another cluster looks for a member at this node's address. "
+                "This node was started without data and without -join, and has "
+                "bootstrapped its own cluster, where it goes on. If it has lost its "
+                "data, the nodes that you know as its cluster still list it in their "
+                "/nodes: then see docs/guides/runbooks/quorum-loss.md");
     c->told = true;
 }
 

@@ -29,8 +29,9 @@ static void confirm_on_done(struct net_request *r, const struct net_result *resu
                       info->id, info->raft_addr);
     if (!why.code && c->keyed &&
         memcmp(net_channel_peer(c->channel)->hello.key, c->key, sizeof c->key) != 0)
-        (void)why_set(&why, ERR_CONFLICT, "node %s at %s is not the one that asks",
-                      info->id, info->raft_addr);
+        (void)why_set(&why, ERR_CONFLICT,
+                      "node %s at %s is not the one that sent the request", info->id,
+                      info->raft_addr);
     c->done(c->arg, &why);
 }
 

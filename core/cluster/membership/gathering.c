@@ -170,8 +170,8 @@ enum err gathering_promise(struct gathering *g, const char *id, uint64_t founds,
             e = why_set(why, ERR_CONFLICT, "node %s belongs to a cluster already", h->id);
         else if (h->founds && h->founds != founds &&
                  now_ms - h->founds_ms < GATHERING_PROMISE_MS)
-            e = why_set(why, ERR_CONFLICT, "node %s is founding a cluster with others",
-                        h->id);
+            e = why_set(why, ERR_CONFLICT,
+                        "node %s is bootstrapping a cluster with others", h->id);
     }
     if (asker && !e) {
         asker->founds = founds;

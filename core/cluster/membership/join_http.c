@@ -137,7 +137,7 @@ static enum err join_http_take_secret(struct exchange *x, struct why *why)
                              why);
     if (!e) len = strlen(text) / 2;
     if (!e && !text_unhex(sealed, len, text))
-        e = why_set(why, ERR_INVALID, "the secret in the answer is not hex");
+        e = why_set(why, ERR_INVALID, "the secret in the response is not hex");
     if (!e) e = standing_learn_secret(node_standing(x->o->asker.node), sealed, len, why);
     free(text);
     free(sealed);

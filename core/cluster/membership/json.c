@@ -104,7 +104,7 @@ enum err json_read_nodes(char *addr, size_t cap, const void *data, size_t len,
     nodes = json_object_get(root, "nodes");
     if (!json_is_array(nodes)) {
         json_decref(root);
-        return why_set(why, ERR_INVALID, "no list of nodes in the answer");
+        return why_set(why, ERR_INVALID, "no list of nodes in the response");
     }
     json_array_foreach(nodes, i, node)
     {
@@ -144,7 +144,7 @@ enum err json_read_secret(char *out, size_t cap, const void *data, size_t len,
     if (e) return e;
     found = json_take_text(out, cap, json_object_get(root, "secret"));
     json_decref(root);
-    return found ? ERR_OK : why_set(why, ERR_INVALID, "no secret came with the answer");
+    return found ? ERR_OK : why_set(why, ERR_INVALID, "no secret came with the response");
 }
 
 char *json_join_body(const char *id, const char *addr, bool voter, uint64_t directory,

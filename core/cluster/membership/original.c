@@ -72,13 +72,11 @@ enum err original_look(struct node *n, const char *id, const char *raft_addr,
     if (addr[0] == '\0' || directory == 0 || strcmp(addr, raft_addr) == 0) return ERR_OK;
     if (!original_is_there(id, addr, directory, tls))
         return standing_move(node_standing(n), why);
-    return why_set(
-        why, ERR_CONFLICT,
-        "this data directory is a copy of the one that node %.60s uses at %.100s. "
-        "To move that node here, stop it, and copy its directory anew. Otherwise move "
-        "this one aside. To add a "
-        "member to its cluster, start with an empty directory and -join %.100s. "
-        "To have a cluster of its own, start with an empty directory and load a "
-        "backup",
-        id, addr, addr);
+    return why_set(why, ERR_CONFLICT,
+                   "this data directory is a copy of the one that node %.60s uses at "
+                   "%.100s. To move that node here, stop it, and copy its directory "
+                   "again. Otherwise move this one aside. To add a member to its "
+                   "cluster, start with an empty directory and -join %.100s. To have a "
+                   "cluster of its own, start with an empty directory and load a backup",
+                   id, addr, addr);
 }

@@ -159,7 +159,7 @@ bool borrows_tick(struct router *router)
         next = l->next;
         if (borrow_is_cancelled(b) ||
             router_now_ms(router) - b->heard_ms >= ROUTER_TIMEOUT_MS)
-            borrow_end(b, ERR_TIMEOUT, "it does not answer");
+            borrow_end(b, ERR_TIMEOUT, "it does not respond");
     }
     return !list_empty(&router->borrows);
 }
@@ -201,7 +201,7 @@ static enum err borrow_from_any(struct borrow *b, const struct raft_config *all,
             return ERR_OK;
         }
         if (b->why.code != ERR_NOT_FOUND && b->why.code != ERR_UNSUPPORTED)
-            e = why_set(why, ERR_UNREACHABLE, "ask node %s for changes: %s", m->id,
+            e = why_set(why, ERR_UNREACHABLE, "request changes from node %s: %s", m->id,
                         b->why.code ? b->why.text : "it has not come so far");
     }
     return borrow_is_cancelled(b) ? why_set(why, ERR_CANCELLED, "cancelled") : e;

@@ -404,7 +404,7 @@ static void infos_leader_told(struct ask *a, const Rqlite__NodeInfo *info,
 
     if (info == NULL || info->api_url[0] == '\0') {
         logger_warn(router->o.logger, "cluster", "no HTTP address of the leader: %s",
-                    why ? why->text : "it has told none");
+                    why ? why->text : "it has reported none");
         infos_no_leader(a->request);
         return;
     }

@@ -190,7 +190,7 @@ static void serve_answer_pump(struct answer *a)
             struct net_call *c = a->call;
 
             serve_detach(a, false);
-            net_call_end(c, e, "the answer cannot be sent");
+            net_call_end(c, e, "the response cannot be sent");
             return;
         }
         list_remove(&a->untaken);
@@ -230,7 +230,7 @@ static void serve_attach(struct answer *a, struct net_call *c)
     if (before) {
         serve_doubt_caller(a);
         net_call_listen(before, NULL, NULL);
-        net_call_end(before, ERR_CANCELLED, "asked again");
+        net_call_end(before, ERR_CANCELLED, "the request was repeated");
     }
     serve_answer_pump(a);
 }
@@ -593,7 +593,7 @@ static bool serve_is_new(struct router *router, struct net_call *c, struct answe
     case ANSWERS_FORGOTTEN: break;
     }
     net_call_end(c, ERR_LEADERSHIP_LOST,
-                 "the leader does not know (any more) whether it carried this out: the "
+                 "the leader has no record of whether it executed this request: the "
                  "outcome is unknown");
     return false;
 }

@@ -182,8 +182,8 @@ const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
     char names[200];
 
     if (rc == SQLITE_IOERR_DATA) /* sums.c */
-        return "this node's disk has damaged the database, which is made anew; try again "
-               "soon";
+        return "disk corruption detected: this node is rebuilding its database; retry "
+               "shortly";
     if (kind == SQLITE_AUTH && refused) {
         snprintf(text, DB_WORDS_MAX, "disallowed pragma: %s, as %s", refused->name,
                  refused->why);

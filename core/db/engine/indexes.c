@@ -161,7 +161,7 @@ void indexes_report(const struct indexes *in, int state, const char *why,
     if (n > NAMES) buf_printf(&names, " and %zu more", n - NAMES);
     buf_append_u8(&names, '\0');
     if (n > 0 && !buf_error(&names))
-        logger_info(logger, "load", "made indexes anew that %s: %s", why,
+        logger_info(logger, "load", "rebuilt indexes that %s: %s", why,
                     (const char *)names.data);
     buf_fini(&names);
 }

@@ -410,7 +410,7 @@ static void feed_give_up_all(struct feed *f, uint64_t index)
         logger_log(f->o.logger, f->lost.code == ERR_TOO_BIG ? LOGGER_INFO : LOGGER_WARN,
                    "changes",
                    "the changes up to entry %" PRIu64
-                   " are given up, and who follows them is told so: %s%s",
+                   " are given up, and subscribers are notified: %s%s",
                    index, f->lost.text, more);
     feed_halt(f);
     feed_go_back(f, 0, 0, index, index);
@@ -627,9 +627,9 @@ static enum err feed_seek(const struct feed *f, struct feed_cursor *c, struct wh
 {
     bool placed = c->generation == f->generation;
 
-    if (!f->begun) return why_set(why, ERR_NOT_READY, "the database is being made anew");
+    if (!f->begun) return why_set(why, ERR_NOT_READY, "the database is being rebuilt");
     if (!placed && c->within)
-        return why_set(why, ERR_ABORTED, "the database was made anew");
+        return why_set(why, ERR_ABORTED, "the database was rebuilt");
     if (!c->within && c->since >= f->moved_at)
         c->offset = f->published;
     else if (c->since < f->floor)

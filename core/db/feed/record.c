@@ -80,7 +80,7 @@ static enum err record_read_from(const struct source *s, uint64_t offset, uint64
         buf_advance(out, whole);
         if (whole > 0) return ERR_OK;
         if (!sound || got < want || first > end - offset || first <= want)
-            return why_set(why, ERR_CORRUPT, "a change is damaged");
+            return why_set(why, ERR_CORRUPT, "a change is corrupt");
         want = first;
     }
 }

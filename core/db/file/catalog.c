@@ -257,7 +257,7 @@ enum err catalog_check(sqlite3 *sqlite, bool *odd, struct why *why)
         }
         text_brief(name, called ? called : "");
         e = why_set(why, ERR_INVALID,
-                    "invalid SQLite data: %.100s %s: mend its row of sqlite_master where "
+                    "invalid SQLite data: %.100s %s: fix its row of sqlite_master where "
                     "the file comes from",
                     name, wrong ? wrong : "is not written as SQLite writes it");
     }

@@ -78,7 +78,7 @@ typedef enum err take_record(void *arg, const struct record *r, struct why *why)
 
 static enum err repage_damaged(struct why *why)
 {
-    return why_set(why, ERR_INVALID, "invalid SQLite data: its pages are damaged");
+    return why_set(why, ERR_INVALID, "invalid SQLite data: its pages are corrupt");
 }
 
 static uint32_t repage_get16(const uint8_t *p)

@@ -411,7 +411,7 @@ static enum err remember_decode_one(struct remember *r, struct reader *in,
         m.answer = read_bytes(in, remember_answer_bytes(m.len));
     if (in->failed || m.len > NOT_KEPT || key_len > REMEMBER_KEY_MAX ||
         map_get(&r->by_key, key, key_len) != NULL)
-        return why_set(why, ERR_CORRUPT, "the snapshot's remembered answers are damaged");
+        return why_set(why, ERR_CORRUPT, "the snapshot's stored responses are corrupt");
     memcpy(m.print, print, sizeof m.print);
     if (remember_put(r, key, key_len, &m, true) != ERR_OK)
         return why_set(why, ERR_NOMEM, "out of memory");
@@ -431,10 +431,10 @@ enum err remember_decode(struct remember *r, const struct blob *b, uint64_t age_
     version = read_u8(&in);
     if (version == 0 || version > VERSION)
         return why_set(why, ERR_UNSUPPORTED,
-                       "the snapshot's remembered answers are of a later version");
+                       "the snapshot's stored responses are of a later version");
     if (version > 2) r->forgot_to = read_le64(&in);
     if (version > 2 && r->forgot_to == 0)
-        e = why_set(why, ERR_CORRUPT, "the snapshot's remembered answers are damaged");
+        e = why_set(why, ERR_CORRUPT, "the snapshot's stored responses are corrupt");
     while (reader_left(&in) > 0 && e == ERR_OK)
         e = remember_decode_one(r, &in, version, age_ns, why);
     if (e) remember_forget_all(r);

@@ -185,7 +185,7 @@ static void client_on_deadline(evutil_socket_t fd, short what, void *arg)
     (void)what;
     if (r->done) return;
     if (r->stream.conn)
-        why_set(&why, ERR_TIMEOUT, "no answer from %s in time", ch->address);
+        why_set(&why, ERR_TIMEOUT, "no response from %s in time", ch->address);
     else if (ch->failed)
         why_set(&why, ERR_TIMEOUT, "no connection in time: %s", ch->why.text);
     else

@@ -533,8 +533,7 @@ static enum err conn_refuse_cluster(const struct net_hello *h,
         mine->cluster_id,
         kin ? ": they were one until some of its nodes were recovered with "
               "raft/peers.json. Either may have writes that the other lacks: delete no "
-              "data "
-              "directory, and see \"Two clusters after a recovery\" in docs/operations.md"
+              "data directory, and see docs/guides/runbooks/corruption.md#split-cluster"
             : "");
 }
 
@@ -568,7 +567,7 @@ static enum err conn_check_hello(struct conn *c, struct why *why)
         return conn_refuse_cluster(h, mine, why);
     }
     if (!c->accepted && h->class != c->class)
-        return why_set(why, ERR_CORRUPT, "asked for a %s connection, got %s",
+        return why_set(why, ERR_CORRUPT, "requested a %s connection, got %s",
                        net_class_name(c->class), net_class_name(h->class));
     c->class = h->class;
     return ERR_OK;
@@ -980,7 +979,7 @@ static void conn_on_timer(evutil_socket_t fd, short what, void *arg)
             conn_fail(c, ERR_TIMEOUT, "no login in time");
         } else if (!liveness_check(c)) {
             c->net->stats.dead_peers++;
-            why_set(&why, ERR_UNREACHABLE, "no answer to a ping within %u ms",
+            why_set(&why, ERR_UNREACHABLE, "no response to a ping within %u ms",
                     c->live.ping.limit_ms);
             conn_warn(c, "connection", "", why.text);
             conn_lost(c, &why);

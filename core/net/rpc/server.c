@@ -553,8 +553,7 @@ static void server_close_guests(struct conn **guests, size_t n, size_t surplus)
             if (c->state == CONN_CLOSED || (!busy && c->n_streams > 0)) continue;
             c->net->stats.refused++;
             net_warn(c->net, c->peer->remote,
-                     "too many connections on which nobody has logged in, closing the "
-                     "oldest, from %s",
+                     "too many unauthenticated connections, closing the oldest, from %s",
                      c->peer->remote);
             conn_close(c, ERR_OK, NULL);
             server_forget_conn(c);
@@ -1019,7 +1018,7 @@ void net_call_reply(struct net_call *c, const ProtobufCMessage *message)
 
     if (e)
         server_end_call(c, 0, e,
-                        e == ERR_TOO_BIG ? "the answer is over the limit" : NULL);
+                        e == ERR_TOO_BIG ? "the response is over the limit" : NULL);
     else
         server_bury_call(c);
 }

@@ -61,13 +61,13 @@ static enum err grpc_take_answer(struct buf *out, const struct web_answer *a,
 
     if (status && strcmp(status, "0") != 0) return grpc_refused(a, status, why);
     if (!status || a->status != 200)
-        return why_set(why, ERR_IO, "its answer has no status of gRPC: HTTP %d",
+        return why_set(why, ERR_IO, "its response has no status of gRPC: HTTP %d",
                        a->status);
     if (b->len < PREFIX_BYTES || b->data[0] != 0 ||
         get_be32(b->data + 1) != b->len - PREFIX_BYTES)
-        return why_set(why, ERR_IO, "its answer is not one uncompressed message");
+        return why_set(why, ERR_IO, "its response is not one uncompressed message");
     buf_append(out, b->data + PREFIX_BYTES, b->len - PREFIX_BYTES);
-    return out->error ? why_set(why, out->error, "no room for the answer") : ERR_OK;
+    return out->error ? why_set(why, out->error, "cannot store the response") : ERR_OK;
 }
 
 static enum err grpc_post(struct buf *answer, const struct grpc_request *q,

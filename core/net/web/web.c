@@ -84,7 +84,7 @@ static size_t web_on_header(char *line, size_t size, size_t n, void *arg)
     buf_append(b, value, (size_t)(end - value));
     buf_append_u8(b, 0);
     if (!b->error) return n;
-    why_set(&x->failed, b->error, "no room for the headers of the answer");
+    why_set(&x->failed, b->error, "cannot store the response's headers");
     return 0;
 }
 
@@ -101,7 +101,7 @@ static size_t web_on_data(char *data, size_t size, size_t n, void *arg)
     if (status / 100 == 2 && q->write) {
         x->failed.code = q->write(q->arg, data, n, &x->failed);
     } else if (status / 100 == 2 && n > room) {
-        why_set(&x->failed, ERR_TOO_BIG, "the answer has more than %zu bytes", max);
+        why_set(&x->failed, ERR_TOO_BIG, "the response has more than %zu bytes", max);
     } else {
         buf_append(&x->a->body, data, n < room ? n : room);
         if (x->a->body.error) why_set(&x->failed, ERR_NOMEM, "out of memory");

@@ -88,11 +88,9 @@ const char *heal_why(const struct heal *h)
 {
     return h->why[0] || !h->repair.is_on_trial
                ? h->why
-               : "was told to skip an entry, and serves nothing "
-                 "until a majority has the same "
-                 "data: start the other voters, and see \"An entry "
-                 "that every node stops at\" "
-                 "in docs/operations.md";
+               : "was set to skip an entry, and serves nothing until a majority has the "
+                 "same data: start the other voters, and see "
+                 "docs/guides/runbooks/overload.md#poison-entry";
 }
 
 static bool heal_leads(const struct heal *h)
@@ -214,31 +212,29 @@ static void heal_begin(struct heal *h, struct repair_action action, uint64_t ind
     if (action.kind == REPAIR_EXIT) {
         struct why why;
 
-        (void)why_set(
-            &why, ERR_CORRUPT,
-            "this node %.430s; see \"Damaged data\" in docs/operations.md before you "
-            "remove anything",
-            h->why);
+        (void)why_set(&why, ERR_CORRUPT,
+                      "this node %.430s; see docs/guides/runbooks/corruption.md before "
+                      "you remove anything",
+                      h->why);
         h->o.ports->give_up(h->o.host, &why);
         return;
     }
     logger_warn(h->o.logger, "store", "this node %s; %s", h->why,
                 action.kind == REPAIR_REQUEST
-                    ? "it asks the leader for a snapshot"
-                    : "its database is made anew from its own newest snapshot and log");
+                    ? "it requests a snapshot from the leader"
+                    : "its database is rebuilt from its own newest snapshot and log");
 }
 
 static void heal_begin_recheck(struct heal *h, uint64_t index, uint64_t now_ms)
 {
     snprintf(h->why, sizeof h->why,
              "has other data than another voter at index %" PRIu64
-             ", and no majority can tell who is right",
+             ", and no majority agrees on the data",
              index);
-    logger_warn(
-        h->o.logger, "store",
-        "this node %s; its database is made anew from its own newest snapshot and "
-        "log, to see whether that makes a difference",
-        h->why);
+    logger_warn(h->o.logger, "store",
+                "this node %s; its database is rebuilt from its own newest snapshot and "
+                "log, to see whether that makes a difference",
+                h->why);
     heal_plan_attempt(h, index, now_ms);
 }
 
@@ -248,7 +244,7 @@ static void heal_end(struct heal *h, uint64_t now_ms)
     h->healed_ms = now_ms;
     member_reluctant(h->o.member, false, now_ms);
     logger_info(h->o.logger, "store",
-                "the database has been made anew and is in use again at index %" PRIu64,
+                "the database has been rebuilt and is in use again at index %" PRIu64,
                 applier_index(h->o.applier));
     h->o.ports->changed(h->o.host);
 }
@@ -442,13 +438,12 @@ static void heal_no_majority(struct heal *h, uint64_t now_ms)
         snprintf(h->doubted, sizeof h->doubted, "%s", next->id);
     } else if (!h->split_told) {
         h->split_told = true;
-        logger_error(
-            h->o.logger, "store",
-            "the voters do not have the same data at index %" PRIu64
-            ", each has made its database anew from its own snapshot and log, and "
-            "no majority can tell who is right: keep all data directories, and "
-            "see \"Damaged data\" in docs/operations.md",
-            h->jury.place);
+        logger_error(h->o.logger, "store",
+                     "the voters do not have the same data at index %" PRIu64
+                     ", each has rebuilt its database from its own snapshot and log, and "
+                     "no majority agrees on the data: keep all data directories, and see "
+                     "docs/guides/runbooks/corruption.md#divergence",
+                     h->jury.place);
     }
 }
 
@@ -649,7 +644,7 @@ static const char *heal_until(const struct heal *h, const struct why *why, bool 
 {
     switch (why->code) {
     case ERR_BUSY: return "it can";
-    case ERR_NO_SPACE: return "there is more room on its disk";
+    case ERR_NO_SPACE: return "there is more free space on its disk";
     case ERR_IO: return "its disk is well";
     case ERR_NOMEM:
         return again && !h->o.on_disk ? "there is more memory, or start it with -on-disk"
@@ -693,7 +688,7 @@ static void heal_say_way(struct heal *h, uint64_t index, bool ends_us, int len,
              way[0], index, h->o.data_dir, way[1], heal_is_alone(h) ? "it" : "them",
              blame_never_applied(h->o.blame, index)
                  ? ""
-                 : "; but somebody may have been told that it was written");
+                 : "; but the write may have been acknowledged to a client");
 }
 
 /* Which entry, and what helps: time, another version, or once it has failed again, the way
@@ -744,8 +739,7 @@ void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
     if (index)
         heal_say_entry(h, index, ends_us, again, why);
     else
-        snprintf(h->why, sizeof h->why, "could not make its database anew: %s",
-                 why->text);
+        snprintf(h->why, sizeof h->why, "could not rebuild its database: %s", why->text);
     if (heal_skip_if_all_stopped(h, now_ms)) return;
     struct repair_event event = heal_event(h, REPAIR_ON_APPLY_ERROR, why);
 
@@ -759,7 +753,7 @@ void heal_not_applied(struct heal *h, const struct why *why, uint64_t now_ms)
 void heal_damaged(struct heal *h, const char *what, uint64_t now_ms)
 {
     if (h->repair.phase != REPAIR_SOUND || !applier_is_trusted(h->o.applier)) return;
-    snprintf(h->why, sizeof h->why, "has a damaged disk: %s", what);
+    snprintf(h->why, sizeof h->why, "has disk corruption: %s", what);
     heal_on(h, REPAIR_ON_CORRUPTION, applier_index(h->o.applier), now_ms);
 }
 

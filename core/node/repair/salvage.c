@@ -129,7 +129,7 @@ void salvage_on_pieces(struct salvage *s, struct net_call *c,
     }
     while (f < s->offerings + OFFERS && f->call) f++;
     if (f == s->offerings + OFFERS) {
-        net_call_refuse(c, ERR_BUSY, "too many ask for entries");
+        net_call_refuse(c, ERR_BUSY, "too many requests for entries");
         return;
     }
     *f = (struct offering){.s = s,
@@ -327,12 +327,11 @@ static void salvage_go_on(struct salvage *s, uint64_t now_ms)
 {
     if (s->complete) {
         if (state_holds(s->o.state, NODE_CLOSED)) return;
-        logger_warn(
-            s->o.logger, "store",
-            "entries %" PRIu64 " to %" PRIu64
-            " have been pieced together from the logs of the voters; this process "
-            "starts anew with them",
-            s->span.after_index + 1, s->span.last_index);
+        logger_warn(s->o.logger, "store",
+                    "entries %" PRIu64 " to %" PRIu64
+                    " have been pieced together from the logs of the voters; this "
+                    "process restarts with them",
+                    s->span.after_index + 1, s->span.last_index);
         s->o.start_anew(s->o.arg);
     } else if (s->failure.code) {
         if (s->told != s->failure.code)

@@ -115,7 +115,8 @@ static bool scrub_is_damage(enum err e)
 static void scrub_found(struct scrub *s, atomic_bool *where, const struct why *why,
                         const char *remedy)
 {
-    logger_warn(s->o.logger, "store", "the disk has damaged %s: %s", why->text, remedy);
+    logger_warn(s->o.logger, "store", "disk corruption detected in %s: %s", why->text,
+                remedy);
     scrub_note(s, why->text);
     atomic_store(where, true);
     if (!atomic_exchange(&s->damage.posted, true))
@@ -206,7 +207,7 @@ static void scrub_check_log(struct scrub *s)
         scrub_found(s, &s->damage.log, &why,
                     s->o.ports->lacks_entries(s->o.host)
                         ? "what is lost has to come from other members"
-                        : "a snapshot is taken, so that nobody needs it");
+                        : "a snapshot is taken, so that it is no longer needed");
 }
 
 /* Damage is told by the database itself, as to anybody who reads it. */

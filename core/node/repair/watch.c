@@ -98,7 +98,7 @@ static void watch_end_endless(struct watch *w, uint64_t at)
     if (w->on_endless == NULL || w->blame == NULL || !watch_is_endless(w, at)) return;
     if (applier_at(w->applier) != at) return; /* the CPU time may be another thread's */
     logger_error(w->logger, "store",
-                 "entry %" PRIu64 " does not end, so this process starts anew: %s", at,
+                 "entry %" PRIu64 " does not end, so this process restarts: %s", at,
                  w->what);
     blame_endless(w->blame);
     w->on_endless(w->on_endless_arg);
@@ -132,8 +132,8 @@ void watch_entry(struct watch *w, bool disk_waits, uint64_t now_ms)
                 "all writes wait for entry %" PRIu64
                 ", which has been running for %" PRIu64
                 " s: %s. It ends when it has taken the steps that its db_timeout or "
-                "-db-max-write-time allows; should it not, this process will start anew. "
-                "To cancel it, see /db/activity",
+                "-db-max-write-time allows; should it not, this process will restart. To "
+                "cancel it, see /db/activity",
                 at, took_ms / 1000, w->what);
 }
 

@@ -73,7 +73,7 @@ static void sharing_on_answer(struct net_request *r, const struct net_result *re
         logger_debug(s->o.logger, "store", "no secret from node %s: %s", s->asked,
                      why.text);
     else if (s->redial) /* it was news */
-        logger_info(s->o.logger, "store", "node %s has told the cluster's secret",
+        logger_info(s->o.logger, "store", "node %s has sent the cluster's secret",
                     s->asked);
     if (!why.code && strcmp(s->asked, raft_leader(s->o.raft)) == 0) s->asks = false;
     if (why.code && raft_role(s->o.raft) == RAFT_LEADER)
@@ -248,15 +248,14 @@ void sharing_on_key(struct sharing *s, struct net_call *c,
     enum err e;
 
     if (peer->standing == NET_STRANGER || m == NULL) {
-        net_call_refuse(c, ERR_UNAUTHORIZED,
-                        "only members are told the cluster's secret");
+        net_call_refuse(c, ERR_UNAUTHORIZED, "only members receive the cluster's secret");
         return;
     }
     if ((sharing_is_lesser(peer, m) || sharing_is_proved_by_name(peer)) &&
         !keyring_found(s->o.keyring, m->id, q->key.data, q->key.len)) {
-        net_call_refuse(c, ERR_NOT_READY,
-                        "a member with such a key is told another once it was found at "
-                        "its address");
+        net_call_refuse(
+            c, ERR_NOT_READY,
+            "a member with such a key receives another once it was found at its address");
         return;
     }
     e = keyring_give(s->o.keyring, m->id, m->voter, true, q->key.data, q->key.len,

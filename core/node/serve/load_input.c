@@ -102,9 +102,9 @@ static enum err load_text_from_utf16(struct load_text **text, const char *dir,
     load_text_free(from);
     *text = to;
     if (valid) return ERR_OK;
-    return why_set(why, ERR_INVALID,
-                   "this text is in UTF-16, and damaged or cut off: it has half a "
-                   "character");
+    return why_set(
+        why, ERR_INVALID,
+        "this text is in UTF-16, and corrupt or truncated: it has half a character");
 }
 
 /* A script is a connection of its own, so it starts by repeating the client's PRAGMAs. */

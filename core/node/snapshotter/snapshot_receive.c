@@ -234,7 +234,7 @@ static void receive_next(struct incoming *x)
             x, ERR_CONFLICT,
             "it lacks writes that were acknowledged here, and no majority follows it");
     else if (!receive_answer(x))
-        receive_refuse(x, ERR_BUSY, "cannot answer");
+        receive_refuse(x, ERR_BUSY, "cannot respond");
     else
         net_call_resume(x->call);
 }

@@ -28,9 +28,8 @@ enum {
 
 /* A damaged log may have more than a whole one. */
 #define NAME_ALL                                                                         \
-    "every node that still has a data directory, damaged or not, needs a "               \
-    "raft/peers.json that names them all: see \"When a majority is lost\" in "           \
-    "docs/operations.md"
+    "every node that still has a data directory, corrupt or not, needs a "               \
+    "raft/peers.json that names them all: see docs/guides/runbooks/quorum-loss.md"
 
 /* Is who goes by this name where the member is listed? */
 static bool diagnosis_is_at_home(const struct standing *s, const struct raft_member *m)
@@ -164,20 +163,17 @@ static void diagnosis_say_out_of_reach(const struct standing *s, const char *nam
     else if (voter)
         diagnosis_say_unreached(s, peers_leader(s->parts.peers, voter), out, size);
     else if (diagnosis_awaits_dns(s))
-        snprintf(
-            out, size,
-            "nobody answers for node %s, and the other voters are no majority. Start "
-            "them again. If they are running, wait a minute: DNS caches can keep a "
-            "former IP address",
-            names);
+        snprintf(out, size,
+                 "no response from node %s, and the other voters are no majority. Start "
+                 "them again. If they are running, wait a minute: DNS caches can keep a "
+                 "former IP address",
+                 names);
     else
         snprintf(
             out, size,
-            "nobody answers for node %s, and the other voters are no majority. Start "
-            "them again. If they are lost for good, or nodes have other addresses now, "
-            "those that are left need raft/peers.json: see \"When a majority is lost\" "
-            "in "
-            "docs/operations.md",
+            "no response from node %s, and the other voters are no majority. Start them "
+            "again. If they are lost for good, or nodes have other addresses now, those "
+            "that are left need raft/peers.json: see docs/guides/runbooks/quorum-loss.md",
             names);
 }
 
@@ -226,15 +222,16 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
 
     if (waited_ms < patience_ms) return;
     if (salvage_missing(s->parts.salvage))
-        snprintf(which, sizeof which, " No voter that answers has entry %" PRIu64 ".",
+        snprintf(which, sizeof which, " No reachable voter has entry %" PRIu64 ".",
                  salvage_missing(s->parts.salvage));
     if (raft_owes(s->o.raft))
         snprintf(out, size,
-                 "node %s has lost entries of its log, and votes for nobody who may lack "
-                 "them.%s If the others have a leader, move its data directory aside and "
-                 "start it with -join.%s",
+                 "node %s has lost entries of its log, and votes for no node that may "
+                 "lack them.%s If the others have a leader, move its data directory "
+                 "aside and start it with -join.%s",
                  s->o.node->id, which,
-                 voter ? "" : " Else start all voters; if they elect nobody, " NAME_ALL);
+                 voter ? ""
+                       : " Else start all voters; if they elect no leader, " NAME_ALL);
     else if (!me || !me->voter || (c->old_last && c->index == raft_last_index(s->o.raft)))
         return;
     else if (voter)
@@ -242,11 +239,10 @@ static void diagnosis_say_unelected(const struct standing *s, char *out, size_t 
     else if (diagnosis_unheard_voter(s))
         diagnosis_say_unreached(s, diagnosis_unheard_voter(s), out, size);
     else if (waited_ms >= SILENCE_MS)
-        snprintf(
-            out, size,
-            "enough voters answer, but elect nobody. Start all voters, and ask their "
-            "/readyz. If some have lost entries of their logs that nobody "
-            "has, " NAME_ALL);
+        snprintf(out, size,
+                 "enough voters respond, but elect no leader. Start all voters, and "
+                 "check their /readyz. If some have lost entries of their logs that no "
+                 "node has, " NAME_ALL);
 }
 
 /* A voter that is running but out of space, if the others that respond are no majority. */
@@ -298,37 +294,36 @@ void standing_diagnose(struct standing *s)
     if (raft_leader(s->o.raft)[0]) s->diagnosis.other_history[0] = '\0';
     missing = diagnosis_missing_voters(s, false, names, sizeof names);
     if (s->has_more_than)
-        snprintf(
-            why, sizeof why,
-            "node %s may have acknowledged writes that the leader, elected without it "
-            "after the recovery, lacks: so it keeps its data, and does not follow. Do "
-            "not delete %.200s, and see \"A node that has more than the leader\" in "
-            "docs/operations.md",
-            s->o.node->id, s->o.node->data_dir);
+        snprintf(why, sizeof why,
+                 "node %s may have acknowledged writes that the leader, elected without "
+                 "it after the recovery, lacks: so it keeps its data, and does not "
+                 "follow. Do not delete %.200s, and see "
+                 "docs/guides/runbooks/quorum-loss.md#a-node-is-ahead-of-the-leader",
+                 s->o.node->id, s->o.node->data_dir);
     else if (s->diagnosis.other_history[0])
         snprintf(
             why, sizeof why,
             "node %s has members and data that node %.100s lacks, and does not follow "
             "it: one of them goes on from an old copy of a disk. Keep both data "
-            "directories, and see \"An old image\" in docs/operations.md",
+            "directories, and see docs/guides/runbooks/corruption.md#split-cluster",
             s->o.node->id, s->diagnosis.other_history);
     else if (leaderless && raft_shunned(s->o.raft)[0])
-        snprintf(
-            why, sizeof why,
-            "node %s has acknowledged writes that node %s lacks, which has others: one "
-            "of them goes on from a copy of a disk, and no majority tells which. Start "
-            "all voters. Else keep both data directories, and see \"Two histories\" in "
-            "docs/operations.md",
-            s->o.node->id, raft_shunned(s->o.raft));
+        snprintf(why, sizeof why,
+                 "node %s has acknowledged writes that node %s lacks, which has others: "
+                 "one of them goes on from a copy of a disk, and no majority shows "
+                 "which. Start all voters. Else keep both data directories, and see "
+                 "docs/guides/runbooks/corruption.md#split-cluster",
+                 s->o.node->id, raft_shunned(s->o.raft));
     else if (s->diagnosis.removed)
         snprintf(why, sizeof why, "%s",
                  atomic_load(&s->diagnosis.returning) ? "" : NODE_REMOVED);
     else if (s->diagnosis.other_addr[0] &&
              strcmp(s->diagnosis.other_addr, s->o.node->raft_addr) == 0)
-        snprintf(why, sizeof why,
-                 "node %s is listed with another data directory than %s, and the leader "
-                 "does not talk to this one. Start it with -join, and it is let in again",
-                 s->o.node->id, s->o.node->data_dir);
+        snprintf(
+            why, sizeof why,
+            "node %s is listed with another data directory than %s, and the leader does "
+            "not talk to this one. Start it with -join, and it is admitted again",
+            s->o.node->id, s->o.node->data_dir);
     else if (s->diagnosis.other_addr[0])
         snprintf(
             why, sizeof why,
@@ -342,7 +337,7 @@ void standing_diagnose(struct standing *s)
         snprintf(why, sizeof why,
                  "%zu of %zu voters are back without their data (%s), and the rest is no "
                  "majority. Keep the data directory of node %s, it may be all there is, "
-                 "and see \"When a majority is lost\" in docs/operations.md",
+                 "and see docs/guides/runbooks/quorum-loss.md",
                  missing, raft_config_voters(raft_config(s->o.raft)), names,
                  s->o.node->id);
     else if (leaderless && diagnosis_missing_voters(s, true, names, sizeof names))

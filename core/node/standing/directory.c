@@ -108,7 +108,7 @@ static void directory_recall_place(struct standing *s)
                     "%s/" PLACE_ID
                     " is %s: this is taken for the newest copy of the data "
                     "directory",
-                    dir, place == PLACE_UNKNOWN ? "damaged" : "missing");
+                    dir, place == PLACE_UNKNOWN ? "corrupt" : "missing");
         s->succeeds = true;
     } else if (!identity_place_is_whole(s->o.node->io, dir)) {
         identity_keep_place(s->o.node->io, dir);
@@ -147,11 +147,12 @@ void standing_on_forgotten(struct standing *s)
     struct node_facts facts;
     struct why why;
 
-    logger_warn(s->o.node->logger, "raft",
-                "the log ends at %" PRIu64 " and lacks entries that this node had "
-                "acknowledged: an old copy of %s must have been put back. It has no vote "
-                "until the leader has let it in again",
-                raft_last_index(s->o.raft), s->o.node->data_dir);
+    logger_warn(
+        s->o.node->logger, "raft",
+        "the log ends at %" PRIu64
+        " and lacks entries that this node had acknowledged: an old copy of %s must have "
+        "been put back. It has no vote until the leader has admitted it again",
+        raft_last_index(s->o.raft), s->o.node->data_dir);
     state_read(s->o.state, &facts);
     facts.replaced = true; /* already logged, so standing_publish() must not */
     state_publish(s->o.state, &facts);

@@ -118,12 +118,11 @@ void recovered_meet(struct standing *s, const struct net_hello *peer)
         s->recovered.said_ahead)
         return;
     s->recovered.said_ahead = true;
-    logger_warn(
-        s->o.node->logger, "store",
-        "node %s has what was written since the recovery before this one, and node "
-        "%s has none of it. If the two go on refusing each other, see \"Two clusters "
-        "after a recovery\" in docs/operations.md",
-        s->o.node->id, peer->node_id);
+    logger_warn(s->o.node->logger, "store",
+                "node %s has what was written since the recovery before this one, and "
+                "node %s has none of it. If the two go on refusing each other, see "
+                "docs/guides/runbooks/corruption.md#split-cluster",
+                s->o.node->id, peer->node_id);
 }
 
 /* --- whose data ---------------------------------------------------------------------- */

@@ -7,7 +7,7 @@
 #include "core/net/rpc/frame.h"
 #include "core/node/startup/identity.h"
 
-#define SEE "docs/operations.md, \"Damaged data\". Copy this directory first"
+#define SEE "docs/guides/runbooks/corruption.md. Copy this directory first"
 
 /* What a file says that is in the data directory, or beside its log; 0: nothing. */
 static uint64_t belong_number(struct io *io, const char *data_dir, bool of_log,

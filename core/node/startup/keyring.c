@@ -240,8 +240,9 @@ static enum err keyring_load(struct keyring *k, struct why *why)
                        trouble.text);
     if (e == ERR_CORRUPT) {
         logger_warn(k->o.logger, "cluster",
-                    "%s/" FILE_NAME " is damaged, and kept as " FILE_NAME "-damaged: a "
-                    "member of a cluster needs a start with -join to be told the secret",
+                    "%s/" FILE_NAME " is corrupt, and kept as " FILE_NAME
+                    "-damaged: a member of a cluster needs a start with -join to receive "
+                    "the secret",
                     dir);
         smallfile_put_aside(k->o.io, dir, FILE_NAME);
         return ERR_OK;
@@ -482,8 +483,9 @@ static enum err keyring_agree(void *arg, const struct net_hello *peer,
     if (dialled && out->by != NET_PROOF_NONE && !found &&
         strcmp(peer->address, dialled) != 0) {
         out->by = NET_PROOF_NONE;
-        return why_set(why, ERR_NOT_FOUND, "node %s answers at %s, but its address is %s",
-                       peer->node_id, dialled, peer->address);
+        return why_set(why, ERR_NOT_FOUND,
+                       "node %s responds at %s, but its address is %s", peer->node_id,
+                       dialled, peer->address);
     }
     e = keyring_agree_by(k, peer, m, found, out);
     if (e) return why_set(why, e, "node %s: bad public key", peer->node_id);
@@ -596,7 +598,7 @@ enum err keyring_take(struct keyring *k, const uint8_t *sealed, size_t len,
     enum err e = ERR_INVALID;
 
     if (len < SEAL_EXTRA || len > TEXT_MAX)
-        return why_set(why, ERR_INVALID, "no secret came with the answer");
+        return why_set(why, ERR_INVALID, "no secret came with the response");
     text = calloc(1, len);
     if (text == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     if (seal_open((uint8_t *)text, &k->pair, sealed, len) == ERR_OK)

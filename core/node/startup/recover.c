@@ -534,11 +534,10 @@ enum err recover_with_check(const struct node_options *o, const struct raft_conf
 
     /* They stay aside whatever follows: new ones may have been made by then. */
     if (log_has_all && restart_put_aside(&aside, o->io, o->data_dir) == ERR_OK) {
-        logger_warn(
-            o->logger, "store",
-            "the snapshot is damaged; the log still holds everything, and is applied "
-            "again. The snapshots are in %s now",
-            aside.now);
+        logger_warn(o->logger, "store",
+                    "the snapshot is corrupt; the log still holds everything, and is "
+                    "applied again. The snapshots are in %s now",
+                    aside.now);
         e = recover_once(o, c, is_running, &log_has_all, why);
     }
     if (!e) e = identity_forget(o->io, o->data_dir, DISOWNED, why);

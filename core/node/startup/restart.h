@@ -99,7 +99,7 @@ struct restarted_database { /* both owned by the caller, also after an error */
 };
 #define RESTART_UNCHECKED                                                                \
     "the database file is used without its checksums, which were lost with the newest "  \
-    "snapshot: SQLite finds no fault in it, but nothing tells whether all values are "   \
+    "snapshot: SQLite finds no fault in it, but nothing shows whether all values are "   \
     "what was written. Compare them with a backup"
 
 /*

@@ -60,22 +60,21 @@ static enum err skip_refuse_applied(const struct node_options *o,
     uint64_t last, term;
 
     if (blame_is_damaged(o->io, o->data_dir))
-        return why_set(
-            why, ERR_INVALID,
-            "%.200s/applied is damaged, so nobody can tell whether this node has "
-            "applied entry %" PRIu64 " before. If no other node refuses the "
-            "command, remove that file, and give it again",
-            o->data_dir, index);
+        return why_set(why, ERR_INVALID,
+                       "%.200s/applied is corrupt, so it is unknown whether this node "
+                       "has applied entry %" PRIu64
+                       " before. If no other node refuses the command, remove that file, "
+                       "and give it again",
+                       o->data_dir, index);
     blame_look(o->io, o->data_dir, &last, &term);
     if (index > last || raft_term_of(r->raft, last) != term) return ERR_OK;
     return why_set(
         why, ERR_INVALID,
         "this node has applied entry %" PRIu64
-        " before, and clients may have heard of its success: if it cannot now, "
-        "its disk, its memory or its version is the reason. Nodes that have accepted the "
+        " before, and it may have been acknowledged to a client: if it cannot now, its "
+        "disk, its memory or its version is the reason. Nodes that have accepted the "
         "command would outvote it: put their file skipped back as it was. To lose what "
-        "the "
-        "entry did all the same, remove %.200s/applied first",
+        "the entry did all the same, remove %.200s/applied first",
         index, o->data_dir);
 }
 
@@ -99,11 +98,10 @@ static enum err skip(const struct node_options *o, struct restarted *r, uint64_t
     arena_fini(&f.arena);
     free(s);
     if (e) return e;
-    buf_append_str(
-        said,
-        "\nThis node will skip it.  Stop all others and tell them the "
-        "same before you start them again.\nThat means voters that are down, too: one "
-        "of them may have acknowledged it.\n");
+    buf_append_str(said,
+                   "\nThis node will skip it.  Stop all others and run the same command "
+                   "on them before you start them again.\nThat means voters that are "
+                   "down, too: one of them may have acknowledged it.\n");
     return buf_error(said) ? why_set(why, ERR_NOMEM, "out of memory") : ERR_OK;
 }
 

@@ -153,7 +153,7 @@ static enum err admission_explain_catching_up(struct node_state *s, struct why *
     return why_set(why, ERR_NOT_READY, "%s",
                    state_is_set(s, NODE_JOINING)
                        ? "this node is joining its cluster"
-                       : "the leader is new, and has not yet told what is committed");
+                       : "the leader is new, and has not yet reported what is committed");
 }
 
 /* The errors that quote a text which the lock guards. */
@@ -171,11 +171,10 @@ static enum err admission_quote(struct node_state *s, enum node_condition c,
                       "%s%.300s",
                       s->o.id, colon, s->waiting_for);
     else
-        (void)why_set(
-            why, ERR_NOT_READY,
-            "this node has no vote yet, and asks the leader for it (a read-only "
-            "node needs -raft-non-voter)%s%.300s",
-            colon, s->waiting_for);
+        (void)why_set(why, ERR_NOT_READY,
+                      "this node has no vote yet, and is requesting one from the leader "
+                      "(a read-only node needs -raft-non-voter)%s%.300s",
+                      colon, s->waiting_for);
     pthread_mutex_unlock(&s->lock);
     return ERR_NOT_READY;
 }
@@ -207,7 +206,7 @@ enum err state_explain(struct node_state *s, enum node_condition c, enum node_ac
             why, ERR_NOT_READY, "%s",
             state_has_leader(s)
                 ? "this node was just started, and still applies its log"
-                : "this node was started without a leader, who has to tell what of its "
+                : "this node was started without a leader, which must report what of its "
                   "log is committed: it has no data to show until then");
     case NODE_NOT_LEADER:
         return admission_facts(s).has_leader
@@ -218,7 +217,7 @@ enum err state_explain(struct node_state *s, enum node_condition c, enum node_ac
         return s->o.disk_is_full(s->o.host, why)
                    ? ERR_NO_SPACE
                    : why_set(why, ERR_NO_SPACE,
-                             "the disk is full, the log waits for room");
+                             "the disk is full, the log waits for free space");
     case NODE_CATCHING_UP: return admission_explain_catching_up(s, why);
     case NODE_OK:
     case NODE_CONDITIONS: break;

@@ -203,6 +203,6 @@ enum err state_explain(struct node_state *s, enum node_condition c, enum node_ac
 MUST_USE enum err state_admit(struct node_state *s, enum node_access a, struct why *why);
 
 #define STATE_TURNED_AWAY                                                                \
-    "It gets nothing new, and has no vote, until the leader has let it in again"
+    "It gets nothing new, and has no vote, until the leader has admitted it again"
 
 #endif

@@ -231,5 +231,5 @@ enum err snapshot_fold(struct snapshot_store *s, size_t *folded, struct why *why
     }
     fold_fini(&f);
     store_end_writing(s);
-    return e ? err_wrap(why, e, "fold the snapshots") : ERR_OK;
+    return e ? err_wrap(why, e, "merge the snapshots") : ERR_OK;
 }

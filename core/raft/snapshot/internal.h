@@ -31,7 +31,7 @@ enum {
 
 /* What a person can do about a snapshot that cannot be read.  Who removes files may
  * remove the last good copy. */
-#define REMEDY "see \"Damaged data\" in docs/operations.md before you remove anything"
+#define REMEDY "see docs/guides/runbooks/corruption.md before you remove anything"
 
 /* --- ids and names (meta.c) --------------------------------------------------------- */
 

@@ -104,7 +104,8 @@ static enum err writer_check_place(const struct snapshot_writer *w,
     if (st->n == 0)
         return why_set(why, ERR_NOT_FOUND, "there is no snapshot to add changes to");
     if (st->n == LAYERS_MAX)
-        return why_set(why, ERR_TOO_BIG, "there are too many snapshots: fold them first");
+        return why_set(why, ERR_TOO_BIG,
+                       "there are too many snapshots: merge them first");
     return store_check(w->store, why);
 }
 

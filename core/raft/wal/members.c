@@ -27,7 +27,7 @@ static enum err members_parse(struct blob **out, const struct blob *file,
 
     if (file->len <= HEAD_BYTES || memcmp(p + CRC_BYTES, MAGIC, sizeof MAGIC - 1) != 0 ||
         get_le32(p) != crc32c(0, p + CRC_BYTES, file->len - CRC_BYTES))
-        return why_set(why, ERR_CORRUPT, "%s is damaged", path);
+        return why_set(why, ERR_CORRUPT, "%s is corrupt", path);
     *out = blob_copy(p + HEAD_BYTES, file->len - HEAD_BYTES);
     return *out ? ERR_OK : why_set(why, ERR_NOMEM, "out of memory");
 }

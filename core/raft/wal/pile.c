@@ -211,7 +211,7 @@ enum err pile_add(struct pile *p, const uint8_t *data, size_t len, uint64_t from
 
         size = pile_decode(&piece, &r, data + at, len - at);
         if (size == 0 || piece.index < from || piece.index > to) {
-            e = why_set(why, ERR_CORRUPT, "offset %zu: no entry that was asked for", at);
+            e = why_set(why, ERR_CORRUPT, "offset %zu: not a requested entry", at);
         } else if (!pieces_have(&p->pieces, &piece)) {
             piece.at = p->size + p->bytes.len;
             buf_append(&p->bytes, data + at, size);
@@ -272,7 +272,7 @@ static enum err pile_read_piece(struct pile *p, uint64_t at, struct piece *piece
             why);
     if (e) return e;
     if (pile_decode(piece, r, p->bytes.data, p->bytes.len) == 0)
-        return why_set(why, ERR_CORRUPT, "%s: offset %" PRIu64 ": an entry is damaged",
+        return why_set(why, ERR_CORRUPT, "%s: offset %" PRIu64 ": an entry is corrupt",
                        p->path, at);
     piece->at = at;
     return ERR_OK;

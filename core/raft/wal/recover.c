@@ -251,7 +251,7 @@ static bool recover_skip_batch(struct scan *s, uint64_t limit)
     segment_record_encode_header(want, &batch, s->seed);
     for (size_t i = 0; i < sizeof want; i++) bad += s->data[r->end + i] != want[i];
     if (bad > 1) return false;
-    recover_note_damage(r, r->end, "a byte is damaged");
+    recover_note_damage(r, r->end, "a byte is corrupt");
     r->batch = r->end;
     r->end += RECORD_HEADER;
     r->index.mark_next = true;
@@ -372,7 +372,7 @@ static void recover_judge_tail(struct scan *s, const struct segment_place *at,
         r->closed = true;
     } else if (r->junk > 0 && !at->last) {
         recover_damaged(r, r->end, r->junk, false,
-                        "a record that was known to be synced is damaged");
+                        "a record that was known to be synced is corrupt");
     } else if (r->gap) {
         r->end_unsure += r->junk;
     }
@@ -457,7 +457,7 @@ enum err recover_segment(struct recovered *r, const struct segment_place *at,
     limit = end > 0 && end < s.len ? end : s.len;
     for (;;) {
         enum err e = recover_replay_past(&s, synced, limit);
-        const char *what = "a record that was known to be synced is damaged";
+        const char *what = "a record that was known to be synced is corrupt";
         uint64_t known;
 
         if (e) return e;
@@ -467,7 +467,7 @@ enum err recover_segment(struct recovered *r, const struct segment_place *at,
         if (known == 0 && r->end < synced && synced <= limit) known = synced;
         if (known == 0 && end == 0 && at->last) {
             known = recover_damaged_to(&s);
-            what = "the last record is damaged";
+            what = "the last record is corrupt";
         }
         if (recover_mend(&s, limit, known == 0)) continue;
         if (recover_skip_batch(&s, limit)) continue;

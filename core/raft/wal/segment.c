@@ -158,7 +158,7 @@ enum err segment_header_decode(struct segment_header *h, const void *data, size_
     version = get_le32(p + H_VERSION);
     if (get_le32(p + H_CRC) != segment_header_crc(p))
         return why_set(why, ERR_CORRUPT,
-                       "offset 0: the header is damaged (bad CRC, format %" PRIu32 ")",
+                       "offset 0: the header is corrupt (bad CRC, format %" PRIu32 ")",
                        version);
     if (version != SEGMENT_VERSION && version != SEGMENT_VERSION_ZSTD)
         return why_set(why, ERR_UNSUPPORTED,

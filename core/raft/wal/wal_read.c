@@ -79,7 +79,7 @@ static enum err wal_window_record(struct wal *w, const struct log_mark *at,
                               win->buf + (at->offset - win->at), left))
         return ERR_OK;
     segment_name(name, k->first, k->seq);
-    return why_set(why, ERR_CORRUPT, "%s/%s: offset %" PRIu64 ": a record is damaged",
+    return why_set(why, ERR_CORRUPT, "%s/%s: offset %" PRIu64 ": a record is corrupt",
                    w->dir, name, at->offset);
 }
 
@@ -141,7 +141,7 @@ static void wal_note_unreadable(struct wal *w, uint64_t from, const struct why *
     atomic_fetch_add_explicit(&w->stat_damaged, 1, memory_order_relaxed);
     logger_warn(w->logger, "wal",
                 "entries %" PRIu64 " to %" PRIu64
-                " cannot be read; whoever needs them gets a snapshot: %s",
+                " cannot be read; a node that needs them gets a snapshot: %s",
                 from, w->damaged_to, why->text);
 }
 

@@ -112,7 +112,7 @@ spec:
           {{- range $key := list "startupProbe" "readinessProbe" "livenessProbe" }}
           {{- with get $v $key }}
           {{- if and $config.tls.client.enabled $config.tls.client.mutual .httpGet }}
-          {{- fail (printf "with config.tls.client.mutual the kubelet cannot ask by HTTP: set %s.httpGet to null, and give it an exec" $key) }}
+          {{- fail (printf "with config.tls.client.mutual the kubelet cannot probe by HTTP: set %s.httpGet to null, and give it an exec" $key) }}
           {{- end }}
           {{ $key }}: {{- tpl (toYaml .) $ | nindent 12 }}
           {{- end }}

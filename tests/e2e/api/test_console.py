@@ -879,7 +879,7 @@ def test_a_cancelled_write_holds_up_others_no_longer_than_it_may(node, browser):
     begin_to_write(browser)
     wait_until(lambda: committed(node) > before, "the write in the log")
     browser.id("cancel").click()
-    wait_until(lambda: "may be carried out all the same" in browser.id("outcome").text, "the outcome")
+    wait_until(lambda: "may still be executed" in browser.id("outcome").text, "the outcome")
     node.execute("CREATE TABLE other(a)")
 
 
@@ -889,7 +889,7 @@ def test_a_write_whose_answer_is_lost_may_have_been_carried_out(node, browser, d
     browser.open(node)
     begin_to_write(browser)
     node.kill()
-    wait_until(lambda: "nobody knows whether it was carried out" in browser.id("outcome").text, "the outcome")
+    wait_until(lambda: "it is unknown whether it was executed" in browser.id("outcome").text, "the outcome")
     browser.id("tab-restore").click()
     path = os.path.join(directory, "new.sql")
     with open(path, "w") as f:
@@ -899,7 +899,7 @@ def test_a_write_whose_answer_is_lost_may_have_been_carried_out(node, browser, d
     browser.id("restore").click()
     wait_until(lambda: browser.id("confirm-text").is_displayed(), "the question")
     browser.all("#confirm button[value=yes]")[0].click()
-    wait_until(lambda: "nobody knows whether the file was loaded" in browser.id("restore-outcome").text, "the outcome")
+    wait_until(lambda: "it is unknown whether the file was loaded" in browser.id("restore-outcome").text, "the outcome")
     browser.expect("ERR_")
 
 
@@ -1203,7 +1203,7 @@ def test_a_commit_without_an_answer_is_asked_again(node, begun):
             window.fetch = real;
             throw new TypeError();
         }""")
-    assert "nobody knows" in begun.press("tx-commit") and begun.transaction() == UNSURE
+    assert "it is unknown" in begun.press("tx-commit") and begun.transaction() == UNSURE
     assert begun.paste("DELETE FROM t").startswith("Nothing was run: ")
     assert begun.press("tx-commit").startswith("1 result")
     assert (begun.transaction(), node.one("SELECT count(*) FROM t WHERE a <> 1")) == ("", 1)

@@ -57,7 +57,7 @@ def test_the_figures_of_a_silent_node_are_marked_as_old(cluster, browser, stop):
     browser.open(leader, "status")
     wait_shown(browser, "figures", "Voters")
     leader.process.send_signal(stop)
-    wait_shown(browser, "old", "The figures are old")
+    wait_shown(browser, "old", "The metrics are old")
     assert (shown(browser, "raft-state"), shown(browser, "leader-id")) == ("unreachable", "unknown")
     assert [a.get_attribute("href").split(":")[-1] for a in browser.all("#old a")] == [f"{cluster[3 - int(leader.id)].http}/console/"]
     if stop == signal.SIGSTOP:

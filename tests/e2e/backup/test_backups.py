@@ -437,7 +437,7 @@ def test_an_old_backup_is_restored_by_its_whole_name_and_by_keys_that_cannot_lis
     s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if "list-type" in q.query else pass_on()
     node = make_node().start("-auto-restore", config(s3, {"path": buckets.S3.name}, comment="x", _timeout="1s"))
     assert node.one("SELECT v FROM t") == "old"
-    node.wait_log("cannot tell whether there is a newer backup")
+    node.wait_log("cannot determine whether there is a newer backup")
     node.wait_log('unknown keys, which are ignored: "comment"')
 
 
@@ -671,7 +671,7 @@ def test_what_is_no_whole_database_never_makes_a_node_ready(file, config, make_n
                         (b"<html>" * 100, "failed to preload auto-restore data"),
                         (good[:-4096], "it is cut off"),
                         (packed[:-1], "it is cut off"),
-                        (packed[:-8] + bytes(4) + packed[-4:], "it is damaged"),
+                        (packed[:-8] + bytes(4) + packed[-4:], "it is corrupt"),
                         (database(directory, "CREATE TABLE t(v); DROP TABLE t"), "without any table"),
                         (good[:4096] + b"\xff" * 4096 + good[8192:], "failed to auto-restore from")]:
         file.put(body)

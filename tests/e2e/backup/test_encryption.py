@@ -1,4 +1,4 @@
-"""Encrypted backups [encrypted-backups], checked against Debian's age program."""
+"""Encrypted backups [backup#encryption], checked against Debian's age program."""
 import gzip
 import os
 import re

@@ -240,7 +240,7 @@ def test_fifty_random_moments_are_as_the_model_says(node, directory):
     assert backup.restore() == model.rows
     assert len(backup.histories()) == 1 and "gap" not in backup.listing()
     assert "it begins later" in backup.refusal("-until", "2001-01-01T01:00:00+01:00")
-    assert re.search("it ends before.*The last good moment is", backup.refusal("-until", "2201-01-01T00:00:00Z"))
+    assert re.search("it ends before.*The last good point is", backup.refusal("-until", "2201-01-01T00:00:00Z"))
 
 
 def test_a_moment_whose_hash_the_node_had_forgotten_is_compared_all_the_same(node, directory):
@@ -367,11 +367,11 @@ def test_whichever_object_is_lost_or_damaged_a_restore_is_right_or_names_the_gap
                     assert got == rows and not (flags and link.kind == "base"), (link, said)
                     continue
                 assert link.kind == "base" or link.begin < link.end, (link, said)
-                assert re.search(r"objects? (up to |\d+ to )?%d .*(missing|damaged)" % link.number, said), (link, said)
+                assert re.search(r"objects? (up to |\d+ to )?%d .*(missing|corrupt)" % link.number, said), (link, said)
                 if link.kind == "base":
-                    assert "There is no good moment before" in said
+                    assert "There is no earlier good point" in said
                     continue
-                moment, entry = re.search(r"The last good moment is (\S+) \(entry (\d+)\)", said).groups()
+                moment, entry = re.search(r"The last good point is (\S+) \(entry (\d+)\)", said).groups()
                 assert int(entry) == link.begin and backup.restore("-until", moment) == model.at(link.begin)
         write_file(backup.file(link), good)
     newest = [link for link in links if link.begin < link.end][-1]
@@ -442,7 +442,7 @@ def test_entries_that_left_the_log_before_their_upload_are_a_gap_with_a_delta_be
     wait_until(lambda: backup.links("delta"), "a delta")
     model.steps(node, backup, 1)
     for until in (model.moments[8].index, model.moments[8].time):
-        assert re.search(r"entries %d to %d had left the log.*last good moment is \S+ \(entry %d\); the next good one is"
+        assert re.search(r"entries %d to %d had left the log.*last good point is \S+ \(entry %d\); the next good one is"
                          % (before.index + 1, after.index, before.index), backup.refusal("-until", until))
     backup.check([before, model.moments[-2], after])
     node.wait_log("had left the log before they could be uploaded")
@@ -490,7 +490,7 @@ def test_a_restored_cluster_backs_up_to_the_same_place(make_node, directory):
     third = make_node().start("-auto-restore", backup.config(until=index, history=first))
     assert dict(third.query("SELECT k, v FROM t")) == before.at(index)
     fourth = make_node().launch("-auto-restore", backup.config(until="2201-01-01T00:00:00Z"))
-    assert fourth.wait_end() == 1 and "The last good moment is" in fourth.log()
+    assert fourth.wait_end() == 1 and "The last good point is" in fourth.log()
 
 
 def test_a_node_begins_with_the_directory_that_was_restored(make_node, directory):

@@ -27,7 +27,7 @@ pytestmark = pytest.mark.skipif(not os.path.exists(RQLITE), reason="rqlite is no
 
 # --- running the shell ----------------------------------------------------------------------------
 
-NO_LEADER = "Try again in a few seconds. A leader needs most of the voters: .nodes shows who is missing, and .consistency none reads without one.\n"
+NO_LEADER = "Try again in a few seconds. A leader needs most of the voters: .nodes shows which are missing, and .consistency none reads without one.\n"
 
 
 def environment(tmp_home=None, **extra):
@@ -330,7 +330,7 @@ def test_no_connection_exits_1():
     port, other = free_port(), free_port()
     done = shell("-p", port)
     assert (done.returncode, done.stdout, done.stderr) == (
-        1, "", f"ERR! no answer from 127.0.0.1:{port}: connection refused\n")
+        1, "", f"ERR! no response from 127.0.0.1:{port}: connection refused\n")
     done = shell("-p", port, "-a", f"127.0.0.1:{other}")
     assert done.returncode == 1
     first, _, last, error = done.stderr.splitlines()
@@ -354,7 +354,7 @@ def test_another_web_server_is_not_taken_for_rqlited(fake):
     page = 404, "<!DOCTYPE html>\n<html>" + "much text " * 100
     server = fake({("GET", "/status"): page, ("GET", "/db/query?q=PRAGMA%20foreign_keys"): page, ("POST", "/db/request"): page}, version=None)
     done = shell(*server.address, stdin="SELECT 1;\n")
-    assert f"Connected to http://{server.name}, which does not answer as rqlited does\n" in done.stdout
+    assert f"Connected to http://{server.name}, which does not respond like rqlited\n" in done.stdout
     assert "ERR! server responded with 404 Not Found and a web page: is it rqlited?\n" in done.stderr and "much text" not in done.stderr
 
 
@@ -450,7 +450,7 @@ def test_user_agent(fake):
 def test_a_slow_answer_times_out(fake):
     server = fake({("POST", "/db/request"): lambda request: time.sleep(3) or results({})})
     done = shell("-q", *server.address, "-t", "200ms", stdin="SELECT 1\n")
-    assert done.stderr == f"ERR! no answer from {server.name}: request timed out\n"
+    assert done.stderr == f"ERR! no response from {server.name}: request timed out\n"
 
 
 # --- TLS ------------------------------------------------------------------------------------------
@@ -828,7 +828,7 @@ def test_backup_replaces_a_file_only_when_all_is_there(fake, tmp_path):
     server.answers[("GET", "/db/backup")] = (400, "no such table: x\n")
     assert commands(server, f".backup {path}") == "ERR! server responded with 400 Bad Request: no such table: x\n"
     server.answers[("GET", "/db/backup")] = (200, b"part", {"Content-Length": "100"})
-    assert commands(server, f".backup {path}").startswith(f"ERR! no answer from {server.name}: ")  # and libcurl's words
+    assert commands(server, f".backup {path}").startswith(f"ERR! no response from {server.name}: ")  # and libcurl's words
     assert path.read_text() == "SQLite format 3\0old and longer than the new one"
     server.answers[("GET", "/db/backup")] = (200, b"new\0one")
     assert commands(server, f".backup {path}") == "backup file written successfully\n"

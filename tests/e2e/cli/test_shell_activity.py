@@ -112,7 +112,7 @@ def test_ctrl_c_reports_a_write_that_was_not_cancelled(fake, terminal, case):
         t.send("\x03")
     if case == "too late":
         release.set()
-    t.expect("has completed\r\n7 rows affected" if case == "too late" else "it may have been carried out")
+    t.expect("has completed\r\n7 rows affected" if case == "too late" else "it may still have been executed")
     release.set()
     t.command("exit\r")
     assert t.end() == 0

@@ -373,7 +373,7 @@ def test_a_write_that_is_cancelled_may_be_done(fake, terminal, sql, doubt):
     t.command(sql + "\r")
     assert arrived.wait(60)
     t.send("\x03")
-    t.expect("request canceled" + ", but it may have been carried out all the same; if it still runs, the next write waits "
+    t.expect("request canceled" + ", but it may still have been executed; if it still runs, the next write waits "
              "for it" * doubt + "\r\n")
     release.set()
     t.command("exit\r")
@@ -385,7 +385,7 @@ def test_a_write_that_takes_too_long_may_be_still_running(fake):
     server = fake({("POST", "/db/request"): lambda request: release.wait(60) and results({})})
     for hosts in ((), ("-a", server.name)):
         done = shell("-q", *server.address, "-t", "2s", *hosts, stdin="DELETE FROM p\n")
-        assert done.stderr == "ERR! no answer within 2s (-t); it may still be running\n"
+        assert done.stderr == "ERR! no response within 2s (-t); it may still be running\n"
     release.set()
 
 
@@ -763,7 +763,7 @@ def test_a_dump_brings_its_encoding(server, tmp_path, begin):
     status, out = script(server, f".read {tmp_path}/d.sql\n")
     assert (status, server.query("SELECT hex(CAST(a AS BLOB)) FROM t"), server.query("PRAGMA encoding")) == (0, [["00D8"]], [["UTF-16le"]]), out
     (tmp_path / "d.sql").write_text("PRAGMA encoding='UTF-16le';\nBEGIN;\nDELETE FROM t RETURNING a;\nCOMMIT;\n")
-    assert "ask for them behind its COMMIT" in script(server, f".read {tmp_path}/d.sql\n")[1]
+    assert "query them after its COMMIT" in script(server, f".read {tmp_path}/d.sql\n")[1]
     assert server.query("SELECT count(*) FROM t") == [[1]]
 
 
@@ -1384,7 +1384,7 @@ def test_writes_go_on_where_nobody_reads_the_output(table, tmp_path):
             if end == ">/dev/full" or text[0] != ".":
                 done = run("SELECT randomblob(99999);\n" * (end != ">/dev/full") + text, end)
                 assert (done.returncode, table.count()) == (1, 3), (text, end)
-                assert "as nobody took the output before it: " in done.stderr
+                assert "as the earlier output could not be written: " in done.stderr
 
 
 def test_a_write_waits_for_its_semicolon_where_the_output_is_copied(table, terminal):

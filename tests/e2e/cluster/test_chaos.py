@@ -238,7 +238,7 @@ def test_nobody_waits_for_a_leader_that_vanished(make_cluster):
     lost = answers["lost"].json  # sent on a connection that seemed to be there
     assert there == sorted(["before", "before", "cold", "key"] + ([] if "error" in lost else ["lost"])), lost
     assert "error" not in lost or "the outcome is unknown" in lost["error"]
-    assert "no answer to a ping within 1000 ms" in warm.log() or warm is new
+    assert "no response to a ping within 1000 ms" in warm.log() or warm is new
 
     for node in warm, cold:
         absent = [n for n in node.get("/nodes?timeout=10m&ver=2").json["nodes"] if not n["reachable"]]

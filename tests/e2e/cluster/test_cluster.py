@@ -382,7 +382,7 @@ def test_a_group_that_is_not_complete_gives_up(make_node):
     log = node.log()
     assert "failed to notify all targets: [%s 127.0.0.1:9 127.0.0.1:10] (failed to notify node at 127.0.0.1:9: " % (
         addr(node)) in log
-    assert "waiting to found a cluster: 1 of 3 nodes are here: [1 at %s]; not reached: " \
+    assert "waiting to bootstrap a cluster: 1 of 3 nodes are here: [1 at %s]; not reached: " \
         "127.0.0.1:9 (" % addr(node) in log
     assert "clustering failure: boot timeout: not all nodes were there in time" in log.splitlines()[-1]
     assert log.count("failed to join via node at 127.0.0.1:9: ") == 1  # and not in each pass
@@ -448,7 +448,7 @@ def test_a_signal_ends_the_wait_for_a_group(make_node):
     node.launch("-bootstrap-expect", "3", "-join", "%s,127.0.0.1:9,127.0.0.1:10" % addr(node))
     node.wait_log("failed to notify all targets")
     for _ in range(3):  # as long as it waits, whatever it has just tried
-        wait_until(lambda: "leader does not exist: waiting to found a cluster: 1 of 3 nodes are here: "
+        wait_until(lambda: "leader does not exist: waiting to bootstrap a cluster: 1 of 3 nodes are here: "
                    "[1 at %s]; not reached: 127.0.0.1:9 (" % addr(node) in node.get("/readyz").text,
                    "/readyz to say what it waits for")
     node.process.send_signal(signal.SIGINT)
@@ -546,9 +546,9 @@ def test_a_vote_that_is_needed_is_not_taken(cluster):
     time.sleep(2)  # until node 1 counts as silent
     answer = cluster[2].ask("DELETE", "/remove", {"id": "3"})
     assert answer.status == 500
-    assert "node 1 does not answer" in answer.text and "remove node 1 first" in answer.text
+    assert "node 1 does not respond" in answer.text and "remove node 1 first" in answer.text
     cluster[3].stop()
-    assert "this node stays a member: node 1 does not answer" in cluster[3].log()
+    assert "this node stays a member: node 1 does not respond" in cluster[3].log()
     cluster[3].start()
     cluster[2].wait_ready()
     assert "error" not in cluster[2].post("/db/execute", ["CREATE TABLE t(v)"]).text
@@ -1039,12 +1039,12 @@ def test_nodes_that_are_all_elsewhere_say_who_does_not_answer(cluster):
         node.raft = free_ports(1)[0]
         node.flags = []
         node.launch()
-    line = cluster[1].wait_log("nobody answers for node 2 at %s, 3 at %s, " % (old[1], old[2]))
+    line = cluster[1].wait_log("no response from node 2 at %s, 3 at %s, " % (old[1], old[2]))
     assert "lost for good" in line
     assert line.index("Start them again.") < line.index("raft/peers.json")
-    wait_until(lambda: "leader does not exist: nobody answers for node" in cluster[3].get("/readyz").text,
+    wait_until(lambda: "leader does not exist: no response from node" in cluster[3].get("/readyz").text,
                "/readyz names who is missing")
-    assert cluster[3].post("/db/query", ["SELECT 1"]).text.startswith("leader not found: nobody answers for node")
+    assert cluster[3].post("/db/query", ["SELECT 1"]).text.startswith("leader not found: no response from node")
 
 
 @pytest.mark.parametrize("content, text", [

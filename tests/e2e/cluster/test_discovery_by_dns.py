@@ -194,7 +194,7 @@ class TestInNamespaces:
                 node.launch()
             new = machine(make_node, 6).launch(*BY_NAME, "-bootstrap-expect", "1")
             wait_formed(cluster)
-            wait_says(new, "the name server has not answered yet")
+            wait_says(new, "the name server has not responded yet")
             new.stop(status=1)
             assert not founded(new)
 
@@ -209,7 +209,7 @@ class TestInNamespaces:
         dns.serve(*hosts, *srv_records(*named, *gone))
         for node in cluster.nodes:
             node.launch(*BY_SRV, "-bootstrap-expect", "3")
-        wait_says(cluster[1], "30 more in DNS do not answer, and may be a cluster already")
+        wait_says(cluster[1], "30 more in DNS do not respond, and may be a cluster already")
         assert not any(founded(n) for n in cluster.nodes)
         assert "[disco-dnssrv] " in cluster[1].wait_log("skipping a target of _raft._tcp.db: lookup " + long)
         assert {"mode": "dns-srv", "service": "raft", "dns_name:": "_raft._tcp.db.",
@@ -263,7 +263,7 @@ def test_new_nodes_found_nothing_while_the_cluster_is_down(make_node, cluster):
     launch(old, [old], expect=1).wait_ready().execute("CREATE TABLE t(v)")
     old.stop()
     launch(new, [old, new], expect=1)
-    wait_says(new, "1 more in DNS do not answer, and may be a cluster already")
+    wait_says(new, "1 more in DNS do not respond, and may be a cluster already")
     wait_passes(new, 5)
     launch(old, [old, new], expect=1)
     wait_formed(cluster)

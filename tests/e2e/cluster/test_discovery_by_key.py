@@ -126,7 +126,7 @@ def test_nonsense_from_the_store_founds_nothing(make_store, node):
         node.launch(*store.flags())
         wait_says(node, "the key my shop/leader in Consul holds no address of a node: delete it")
         node.stop(status=1)
-    for body, text in ((b"<html>", "not one of this store"), (b'[{"Value": "*"}]', "not one of this store"),
+    for body, text in ((b"<html>", "not from this kind of store"), (b'[{"Value": "*"}]', "not from this kind of store"),
                        (b" " * 100000, "more than 65536 bytes")):
         store.instead = lambda *_, b=body: (200, b)
         wait_says(node.launch(), text)

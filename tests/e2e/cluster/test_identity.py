@@ -90,10 +90,10 @@ def test_a_node_knows_its_directory_without_the_number(node, how):
     damage_number(node, how)
     node.start()
     node.execute("INSERT INTO t VALUES (1)")
-    assert "directory-id is missing or damaged" in node.log()
+    assert "directory-id is missing or corrupt" in node.log()
     node.restart()
     assert node.one("SELECT count(*) FROM t") == 1
-    assert "directory-id is missing or damaged" not in node.log()
+    assert "directory-id is missing or corrupt" not in node.log()
 
 
 def test_a_whole_cluster_may_lose_the_numbers(cluster):
@@ -184,11 +184,11 @@ def test_a5_two_lost_disks_of_three_are_no_silent_loss(cluster):
         lose_disk(node)
         node.launch("-join", addr(first), "-join-interval", "100ms", "-join-attempts", "1000")
     line = first.wait_log("2 of 3 voters are back without their data (2, 3)")
-    assert "Keep the data directory of node 1" in line and "docs/operations.md" in line
+    assert "Keep the data directory of node 1" in line and "docs/guides/runbooks/quorum-loss.md" in line
     for node in cluster.nodes[1:]:
         node.wait_log("no leader: 2 of 3 voters are back without their data")
     assert first.post("/db/execute", ["INSERT INTO t VALUES(2)"]).status == 503
-    # The way out that docs/operations.md describes.
+    # The way out that docs/guides/runbooks/quorum-loss.md describes.
     cluster.kill()
     with open(first.in_data("raft", "peers.json"), "w", encoding="ascii") as f:
         json.dump([{"id": "1", "address": addr(first)}], f)
@@ -368,7 +368,7 @@ def test_a5_a_copy_has_no_vote_while_its_original_could_make_a_majority(cluster,
         copy.launch()
         copy.wait_log("is a copy of the data directory of node 2, which was at %s" % addr(second))
         for node in (first, copy):
-            wait_until(lambda n=node: "nobody answers for node 2 at %s, 3 at %s" % (addr(second), addr(third))
+            wait_until(lambda n=node: "no response from node 2 at %s, 3 at %s" % (addr(second), addr(third))
                        in n.get("/readyz").text, "/readyz names who is missing")
         copy.stop()
     copy.launch()
@@ -763,7 +763,7 @@ def test_a5_a_replica_whose_former_key_is_of_no_use_says_so(cluster):
     exchange_disk(replica)
     replica.flags = ["-raft-non-voter"]
     replica.launch()
-    replica.wait_log("Start it with -join, and it is let in again")
+    replica.wait_log("Start it with -join, and it is admitted again")
     assert "is listed with another data directory" in replica.get("/readyz").text
     replica.kill()
     replica.flags = flags
@@ -785,7 +785,7 @@ def test_a5_a_former_directory_that_nobody_can_let_in_says_so(cluster):
     first.flags = flags
     first.launch()
     for node in first, second:
-        node.wait_log("nobody answers for node 1 at %s (another data directory is there), 3 at " % addr(first))
+        node.wait_log("no response from node 1 at %s (another data directory is there), 3 at " % addr(first))
         node.wait_readyz("another data directory is there")  # not while they dial each other again
     assert not cluster.members(second)["1"]["reachable"]
     third.start()

@@ -20,5 +20,5 @@ def test_an_isolated_leader_names_the_unreachable_voters(cluster):
         leader = cluster.leader()
         network.isolate(leader.id)
         leader.wait_log("the other voters are no majority")
-        assert "enough voters answer" not in leader.log()
+        assert "enough voters respond" not in leader.log()
         cluster.kill()

@@ -155,7 +155,7 @@ def test_a_lone_pod_restarts_after_the_voter_count_is_raised(cluster: Cluster) -
     first, *rest = cluster.nodes = [cluster.make_node(f"p{i}") for i in range(3)]
     launch(first, [first], 1).wait_ready().write("CREATE TABLE t(a)", "INSERT INTO t VALUES(1)")
     first.stop()
-    launch(rest[0], cluster.nodes, 3).wait_log("waiting to found a cluster")
+    launch(rest[0], cluster.nodes, 3).wait_log("waiting to bootstrap a cluster")
     assert launch(first, cluster.nodes, 3).wait_ready().query("SELECT a FROM t") == [[1]]
     launch(rest[1], cluster.nodes, 3)
     for pod in rest:

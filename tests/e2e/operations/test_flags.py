@@ -29,7 +29,7 @@ def test_a_name_for_this_machine_alone_is_warned_of(node):
 
 def test_http_for_this_machine_alone_in_a_cluster_of_several_is_warned_of(node):
     """Other nodes would send their clients to themselves."""
-    words = "the other nodes are told to send clients to "
+    words = "the other nodes will send clients to "
     node.start("-raft-adv-addr", "host4:%d" % node.raft)
     assert words + "127.0.0.1:%d, which no other machine can reach: use -http-addr 0.0.0.0:%d -http-adv-addr host4:%d" % (
         node.http, node.http, node.http) in node.log()

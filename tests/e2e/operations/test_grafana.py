@@ -148,7 +148,7 @@ def test_a_replica_that_differed_is_told_of(cluster, directory, tamper):  # noqa
     bad, before = cluster.follower(), scrape(cluster.nodes)
     tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
-    bad.wait_log("its database is made anew")
+    bad.wait_log("its database is rebuilt")
     wait_healed(cluster, *cluster.nodes)
     told = ['ALERTS{alertname="RqliteReplicaDiffered", instance="%s"}' % n.id for n in cluster.nodes]
     # Where a third voter is late with its opinion, it heals without having been outvoted.

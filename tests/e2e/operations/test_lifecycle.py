@@ -150,7 +150,7 @@ def test_the_directory_of_the_go_server_is_refused_untouched(node):
         f.write(b"\x00" * 4096)
     text = log_fatal(node)
     assert text.startswith("%s holds data of another rqlite version; take a backup there and load it here "
-                           '(see docs/operations.md, "Moving from rqlite")' % node.data)
+                           '(see docs/getting-started/migrate-from-rqlite.md)' % node.data)
     assert sorted(os.listdir(node.data)) == ["raft", "raft.db"]
 
 
@@ -176,7 +176,7 @@ def test_the_directory_of_a_newer_format_is_refused_untouched(node):
         f.write(with_checksum("%d\n" % (int(ours) + 1)))
     assert log_fatal(node) == (
         "%s was written by a newer rqlited (format %d; this one knows %d): start that version, take a backup there and "
-        'boot an empty data directory with it (see docs/operations.md, "Moving from rqlite")' % (node.data, int(ours) + 1, int(ours)))
+        'boot an empty data directory with it (see docs/getting-started/migrate-from-rqlite.md)' % (node.data, int(ours) + 1, int(ours)))
     assert sorted(os.walk(node.data)) == listing
     os.unlink(node.in_data("format"))  # as it was before there was one
     node.start()

@@ -312,10 +312,10 @@ def test_whatever_a_collector_answers_is_one_line_of_the_log(node, listener):
             (answer_of(b"\0\xff\xff\xff\xff"), "not one uncompressed message"),
             (answer_of(message(b""), message(b"")), "not one uncompressed message"),
             (answer_of(message(b"", compressed=1)), "not one uncompressed message"),
-            (answer_of(message(b"\x0a\x7f")), "its answer cannot be read"),
-            (answer_of(message(b"\x0a\x00" * 8000)), "its answer cannot be read"),
+            (answer_of(message(b"\x0a\x7f")), "its response cannot be read"),
+            (answer_of(message(b"\x0a\x00" * 8000)), "its response cannot be read"),
             (answer_of(message(b"\x0a\x0f\x08\x01\x12\x0ba\n[store] b")), "1 data points rejected: a"),
-            (answer_of(*[bytes(16000)] * 5), "the answer has more than 65536 bytes")]):
+            (answer_of(*[bytes(16000)] * 5), "the response has more than 65536 bytes")]):
         with take_request(listener) as s:
             s.sendall(answer)
             if not answer:

@@ -143,7 +143,7 @@ def test_a4_a_database_that_was_emptied_gives_its_room_back_to_a_full_disk(make_
     def vacuum():
         """If the DELETE had to wait for space, that state can outlast its response."""
         response = node.post("/db/execute", ["VACUUM"]).text
-        return "the leader's database waits for room" not in response and response
+        return "the leader's database waits for free space" not in response and response
 
     assert "error" not in wait_until(vacuum, "the database to stop waiting for space")
     assert node.post("/snapshot").status in (200, 204)
@@ -265,7 +265,7 @@ def test_a4_a_cluster_goes_on_with_one_full_follower_which_catches_up(make_node,
     for n in range(300):  # more than the reserve and what the log had
         leader.execute(["INSERT INTO t VALUES (?, ?)", n, text()])
         others.fill()
-    full.wait_log("nothing more is written until there is room")
+    full.wait_log("nothing more is written until there is free space")
     leader.execute("DELETE FROM t WHERE n >= 100")
     assert leader.one("SELECT count(*) FROM t") == 100
     assert full.alive() and full.get("/readyz").status == 503

@@ -423,7 +423,7 @@ def test_t1_who_was_a_read_only_node_passes_for_no_later_one(cluster, node):
         # It can't have the other one listed where it is, nor be told its key.
         c, _ = as_member(node, gone, key, p.CALLS, p.READER, bound)
         with c:
-            assert "only members are told" in c.ask(*WISHES["secret"])[1]
+            assert "only members receive" in c.ask(*WISHES["secret"])[1]
     # Nor with the public key that the other one shows to everybody.
     c, _ = as_member(node, gone, old[1], p.CALLS, p.READER, public=look(later).key)
     with c:
@@ -621,7 +621,7 @@ def test_readyz_says_what_a_member_without_the_secret_is_refused_for(make_node):
     lost.wait_log("there is no connection to node 1 at ")
     said = lost.get("/readyz").text
     assert "does not know this cluster's secret: if it is a member, start it with -join" in said, said
-    assert "peers.json" not in said and "nobody answers" not in lost.log()
+    assert "peers.json" not in said and "no response from node" not in lost.log()
     lost.kill()
     lost.flags = flags
     lost.start()

@@ -236,7 +236,7 @@ def test_a1_what_is_noted_of_a_script_counts(node, script):
     node.start("-db-max-write-time", "200ms").execute("CREATE TABLE t(a)")
     assert "more steps than -db-max-write-time" in node.post("/db/load", script(), headers={"Content-Type": "text/plain"}).text
     assert node.query("SELECT name FROM sqlite_schema WHERE name > 'f0'") == [["t"]]
-    assert "starts anew" not in node.log()
+    assert "this process restarts" not in node.log()
 
 
 @pytest.mark.exhaustive

@@ -168,7 +168,7 @@ def test_an_archive_that_is_cut_or_damaged_is_refused(node, directory, pack):
     whole = pack({"a.so": b"genuine" + bytes(200000), "b.so": b"x"})
     for size in 4, 100, len(whole) // 2, len(whole) - 30, len(whole) - 3:
         assert "cut short" in refusal(node, directory, whole[:size]), size
-    assert "damaged" in refusal(node, directory, whole.replace(b"genuine", b"forgery"))
+    assert "corrupt" in refusal(node, directory, whole.replace(b"genuine", b"forgery"))
 
 
 def test_gzip_must_hold_a_whole_tar(node, directory, libraries):

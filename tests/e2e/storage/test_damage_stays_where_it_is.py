@@ -87,7 +87,7 @@ def test_a3_an_empty_log_of_a_node_alone_is_no_new_node(node, mode):
     blank(node)
     node.launch()
     assert node.wait_end() == 1
-    assert "a record that was known to be synced is damaged: entries from 1 on are lost" in node.log()
+    assert "a record that was known to be synced is corrupt: entries from 1 on are lost" in node.log()
     assert ("may still have them, and is kept" in node.log()) == bool(mode)
 
 
@@ -112,7 +112,7 @@ def test_a3_a_node_alone_misses_the_end_of_its_log(node):
     lose_end(node, "zeroed")
     node.launch()
     assert node.wait_end() == 1
-    assert "known to be synced is damaged: entries from" in node.log()
+    assert "known to be synced is corrupt: entries from" in node.log()
 
 
 @pytest.mark.parametrize("note", ["kept", "gone"])
@@ -204,7 +204,7 @@ def test_a3_a_single_node_says_what_is_lost_and_goes_on_when_told_to(node, row):
     node.launch()
     assert node.wait_end() == 1
     said = node.log().splitlines()[-1]
-    assert path in said and "offset " in said and "entries from " in said and "Damaged data" in said, said
+    assert path in said and "offset " in said and "entries from " in said and "runbooks/corruption.md" in said, said
     assert open(path, "rb").read() == before
     kept = node.in_data("wal-found", os.path.basename(path))
     if row == 30:
@@ -302,9 +302,9 @@ def test_a3_voters_that_cannot_elect_for_a_lost_log_say_what_to_do(cluster):
     lose_segments(node.kill())
     os.remove(node.in_data("wal", "synced"))
     node.launch()
-    for who, text in (node, "node 2 has lost entries of its log"), (other, "enough voters answer, but elect nobody"):
+    for who, text in (node, "node 2 has lost entries of its log"), (other, "enough voters respond, but elect no leader"):
         who.wait_log(text)
-        who.wait_readyz("damaged or not, needs a raft/peers.json that names them all")
+        who.wait_readyz("corrupt or not, needs a raft/peers.json that names them all")
 
 
 def test_a5_a_voter_with_an_old_disk_is_not_ready_before_it_has_its_vote(cluster):
@@ -719,7 +719,7 @@ def spoil_snapshots(node):
 @pytest.mark.parametrize("damage, snapshot, told, says", [
     (lose_segments, False, True, "no initial state"),
     (blank, False, True, "no initial state"),
-    (spoil_snapshots, True, True, "Damaged data"),
+    (spoil_snapshots, True, True, "runbooks/corruption.md"),
     (lose_log, True, False, "the files of the log are missing"),
 ])
 def test_a3_a_start_that_is_refused_leaves_everything_as_it_was(node, damage, snapshot, told, says):

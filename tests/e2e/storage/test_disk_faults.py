@@ -109,11 +109,11 @@ def test_a4_a_log_without_room_waits_and_goes_on_by_itself(node, disk, mode):
     disk.fail("write", "ENOSPC", "/wal/")
     asking = threading.Thread(target=write)
     asking.start()
-    said = "nothing more is written until there is room"
+    said = "nothing more is written until there is free space"
     assert "No space left on device" in node.wait_log(said)
     ready = node.get("/readyz")
     assert ready.status == 503 and "the disk is full" in ready.text
-    assert "the leader's log waits for room" in node.post("/db/execute", ["DELETE FROM t"]).json["error"]
+    assert "the leader's log waits for free space" in node.post("/db/execute", ["DELETE FROM t"]).json["error"]
     assert node.query("SELECT count(*) FROM t", params="?level=none") == [[0]] and not answers
     disk.heal()
     asking.join()
@@ -214,7 +214,7 @@ def test_an_entry_that_cannot_be_applied_is_never_skipped(node, disk, flags):
         node.execute("INSERT INTO t VALUES (%d, 1)" % n)
     disk.fail("write", "EIO", "/db.sqlite")
     n, _ = insert_until_refused(node, size=100000)
-    wait_until(lambda: node.log().count("its database is made anew") > 2, "several attempts")
+    wait_until(lambda: node.log().count("its database is rebuilt") > 2, "several attempts")
     said = node.get("/readyz").text
     assert "this node could not" in said
     assert "skip-entry" not in node.log() + said
@@ -238,10 +238,10 @@ def test_a4_a_database_without_room_waits_and_goes_on_by_itself(node, disk, dire
     disk.fail("write", "ENOSPC", path)
     asking = threading.Thread(target=write)
     asking.start()
-    assert path in node.wait_log("nothing more is written to the database until there is room")
+    assert path in node.wait_log("nothing more is written to the database until there is free space")
     ready = node.get("/readyz")
-    assert ready.status == 503 and "the database waits for room" in ready.text
-    assert "the leader's database waits for room" in node.post("/db/execute", ["DELETE FROM t"]).json["error"]
+    assert ready.status == 503 and "the database waits for free space" in ready.text
+    assert "the leader's database waits for free space" in node.post("/db/execute", ["DELETE FROM t"]).json["error"]
     assert node.query("SELECT count(*) FROM t", params="?level=none") == [[0]] and not answers
     disk.heal()
     asking.join()
@@ -418,7 +418,7 @@ def test_a_disk_that_hangs_holds_up_nobody_else(make_node, library, directory, w
             assert victim.get("/db/query?q=SELECT+1&level=" + level).status == 200
         assert victim.get("/status").json["store"]["open"]
         if place != "/snapshots/":
-            wait_until(lambda: "the disk does not answer" in victim.get("/readyz").text, "/readyz")
+            wait_until(lambda: "the disk does not respond" in victim.get("/readyz").text, "/readyz")
             assert cluster.leader() is not victim
             assert "skip-entry" not in victim.log()
     finally:
@@ -442,7 +442,7 @@ def test_a4_the_leader_names_the_followers_whose_disks_hang(make_node, library, 
 
     def refused():
         try:
-            return "the disk does not answer on node" in leader.post("/db/execute", ["INSERT INTO t VALUES (1)"], timeout=1).text
+            return "the disk does not respond on node" in leader.post("/db/execute", ["INSERT INTO t VALUES (1)"], timeout=1).text
         except OSError:
             return False
     for disk in followers:
@@ -463,7 +463,7 @@ def test_a_lone_node_says_that_its_disk_hangs_and_goes_on_when_it_answers(node, 
     disk.fail("sync,write", "HANG", "/wal/")
 
     def says_so():
-        return "the disk does not answer, the log waits for it" in node.get("/readyz").text
+        return "the disk does not respond, the log waits for it" in node.get("/readyz").text
     try:
         writer = threading.Thread(target=node.execute, args=["INSERT INTO t VALUES (1)"])
         writer.start()
@@ -471,7 +471,7 @@ def test_a_lone_node_says_that_its_disk_hangs_and_goes_on_when_it_answers(node, 
             node.get(path)
         wait_until(says_so, "/readyz")
         assert node.get("/nodes").json[node.id]["leader"]
-        assert "the disk does not answer" in node.get("/status").json["store"]["disk"]
+        assert "the disk does not respond" in node.get("/status").json["store"]["disk"]
         assert node.get("/metrics").status == 200
         assert node.query("SELECT * FROM t") == []
     finally:

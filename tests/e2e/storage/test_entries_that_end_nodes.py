@@ -260,7 +260,7 @@ def test_a1_an_entry_that_never_ends_is_skipped(node, boom, how, sql):
     process, blocked = node.process.pid, blocked_signals(node)
     boom.arm()
     index = send(node, how, sql)
-    node.wait_log("entry %d does not end, so this process starts anew" % index)
+    node.wait_log("entry %d does not end, so this process restarts" % index)
     wait_until(lambda: node.log().count("entry %d does not end, so" % index) == 2, "a second attempt")
     node.wait_ready()
     assert skipped(index)(node) and node.process.pid == process and node.alive()

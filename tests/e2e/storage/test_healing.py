@@ -101,7 +101,7 @@ def test_a2_one_bad_leader_does_not_stop_the_others(cluster, tamper):
     bad = cluster.leader()
     tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
-    bad.wait_log("its database is made anew")
+    bad.wait_log("its database is rebuilt")
     assert "not what was written" not in bad.log()  # the others have told it
     text = wait_healed(cluster, *cluster.nodes)
     assert "INSERT INTO \"t\" VALUES(7,1)" in text, text[:2000]
@@ -114,7 +114,7 @@ def test_a2_a_bad_follower_heals_itself(cluster, tamper):
     leader = cluster.leader()
     tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
-    bad.wait_log("its database is made anew")
+    bad.wait_log("its database is rebuilt")
     assert "not what was written" not in bad.log()  # the others have told it
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
     assert cluster.leader() is leader
@@ -157,7 +157,7 @@ def test_a2_flipped_pages_of_a_database_in_use(cluster, whose):
     write(cluster, "UPDATE big SET x = x || 'a' WHERE id % 7 = 0")
     write(cluster, "DELETE FROM big WHERE id % 5 = 0")
     wait_healed(cluster, *cluster.nodes)
-    assert "its database is made anew" in bad.log()
+    assert "its database is rebuilt" in bad.log()
     assert cluster.leader().one("PRAGMA integrity_check") == "ok"
     assert bad.query("SELECT count(*) FROM big", params="?level=none") == [[6400]]
 
@@ -290,10 +290,10 @@ def test_a1_who_alone_was_told_to_skip_an_entry_shows_no_data_without_it(cluster
         f.seek(-1, os.SEEK_END)
         f.write(b"\x55")
     status, _, err = skip(told, index)
-    assert status == 1 and "applied is damaged" in err
+    assert status == 1 and "applied is corrupt" in err
     os.unlink(told.in_data("applied"))
     assert skip(told, index)[0] == 0
-    told.launch().wait_log("was told to skip an entry")
+    told.launch().wait_log("was set to skip an entry")
     other.launch()
     for node in told, other:
         node.wait_readyz("[+]node ok")
@@ -472,7 +472,7 @@ def test_a2_two_voters_that_differ_each_look_at_their_own_snapshot_and_log(clust
     bad = leader if whose == "leader" else cluster.follower()
     tamper(cluster, bad, 7)
     write(cluster, "UPDATE t SET x = x + 1")
-    bad.wait_log("no majority can tell who is right")
+    bad.wait_log("no majority agrees on the data")
     assert "VALUES(7,1)" in wait_healed(cluster, *cluster.nodes)
     assert cluster.leader() is leader  # whose data clients have seen
 
@@ -503,7 +503,7 @@ def test_a2_a_node_killed_while_it_heals_starts_again(cluster, tamper):
         bad = cluster[i % 3 + 1]
         tamper(cluster, bad, i + 1)
         write(cluster, "UPDATE t SET x = x + 1")
-        bad.wait_log("its database is made anew")
+        bad.wait_log("its database is rebuilt")
         time.sleep(chance.random() * 0.02)
         bad.kill().start()
         wait_healed(cluster, *cluster.nodes)
@@ -563,7 +563,7 @@ def test_a2_damage_that_leads_past_a_page_is_noticed(node, what, first):
     if first == "snapshot":
         node.post("/snapshot")
     assert read_when_healed(node, "SELECT t.a, u.a FROM t, u") == [[200, "u"]]
-    node.wait_log("its database is made anew")
+    node.wait_log("its database is rebuilt")
     node.kill()
     node.start()
     assert node.query("SELECT t.a, u.a FROM t, u") == [[200, "u"]] and (first != "write" or node.one("SELECT a FROM v") == 200)

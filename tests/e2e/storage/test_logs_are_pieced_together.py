@@ -96,8 +96,8 @@ def test_a3_the_only_whole_log_is_behind(cluster):
 @pytest.mark.soak
 def test_a3_an_entry_that_nobody_has_is_named_and_the_advice_leaves_nobody_out(cluster):
     node, _ = two_have_more(cluster, 25, 25)
-    node.wait_readyz("No voter that answers has entry")
+    node.wait_readyz("No reachable voter has entry")
     lost = re.search(r"entries from (\d+) on are lost", node.log()).group(1)
-    node.wait_log("No voter that answers has entry %s." % lost)
-    node.wait_readyz("every node that still has a data directory, damaged or not")
+    node.wait_log("No reachable voter has entry %s." % lost)
+    node.wait_readyz("every node that still has a data directory, corrupt or not")
     assert "pieced together" not in node.log()

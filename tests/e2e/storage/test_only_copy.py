@@ -58,7 +58,7 @@ def total_in(path):
 def check_exit_keeps_files(node):
     before = database_files(node)
     assert node.launch().wait_end() == 1
-    assert "Damaged data" in node.log()
+    assert "runbooks/corruption.md" in node.log()
     assert database_files(node) == before
     assert not os.path.exists(node.in_data("db.sqlite-rebuild"))
 
@@ -103,7 +103,7 @@ def test_a_rebuild_reads_the_snapshot_once(node):
     assert total_in(node.in_data("db.sqlite")) == EXPECTED
     node.start()
     assert "node restored in" in node.log() and io_bytes(node)["rchar"] < 1.9 * ROWS * PAGE + log_bytes(node)
-    assert node.query(TOTAL) == [EXPECTED] and node.one("PRAGMA integrity_check") == "ok" and "damaged" not in node.log()
+    assert node.query(TOTAL) == [EXPECTED] and node.one("PRAGMA integrity_check") == "ok" and "corrupt" not in node.log()
 
 
 def log_bytes(node):
@@ -148,7 +148,7 @@ def test_one_failed_read_is_no_corruption(node, disk):  # noqa: F811
     os.unlink(node.kill().in_data("db.sqlite"))
     disk.fail("flaky", "EIO", "/snapshots/")
     assert node.start(env=disk.env()).query(TOTAL) == [[2, 2]]
-    assert "damaged" not in node.log().lower()
+    assert "corrupt" not in node.log().lower()
 
 
 @pytest.mark.exhaustive

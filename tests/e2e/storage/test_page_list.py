@@ -29,7 +29,7 @@ def fill(node):
 
 
 def check(node):
-    assert node.query(TOTAL) == [[3000, 30]] and node.one("PRAGMA integrity_check") == "ok" and "damaged" not in node.log()
+    assert node.query(TOTAL) == [[3000, 30]] and node.one("PRAGMA integrity_check") == "ok" and "corrupt" not in node.log()
 
 
 def test_a_kill_in_a_snapshot_costs_only_the_changed_pages(node):

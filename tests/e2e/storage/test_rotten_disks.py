@@ -47,7 +47,7 @@ def test_a2_changed_bytes_are_read_by_nobody_and_do_not_spread(cluster, whose):
     snapshot(bad)  # empties the WAL
     change_digits(bad.in_data("db.sqlite"))
     assert ask(bad) in (None, RIGHT)
-    bad.wait_log("has a damaged disk: page")
+    bad.wait_log("has disk corruption: page")
     assert ask(bad) in (None, RIGHT)
     write(cluster, "INSERT INTO t(x) VALUES(1)")
     wait_healed(cluster, *cluster.nodes)
@@ -63,7 +63,7 @@ def test_a2_a_node_alone_heals_from_its_snapshot(node):
     change_digits(node.in_data("db.sqlite"))
     assert ask(node) in (None, RIGHT + 1)
     wait_until(lambda: ask(node) == RIGHT + 1, "the right sum")
-    assert "has a damaged disk: page" in node.log()
+    assert "has disk corruption: page" in node.log()
     node.restart()
     assert ask(node) == RIGHT + 1
 
@@ -79,7 +79,7 @@ def test_a2_a_file_that_is_used_again_after_a_restart_is_checked_as_well(node, d
     disk.fail("rot", "EIO", "/db.sqlite")
     assert ask(node) is None
     disk.heal()
-    node.wait_log("has a damaged disk: page")
+    node.wait_log("has disk corruption: page")
     wait_until(lambda: ask(node) == RIGHT, "the right sum")
     assert "healing" not in store(node)
 
@@ -106,17 +106,17 @@ def test_a3_a_snapshot_that_rots_is_found_and_replaced_while_nobody_needs_it(nod
     folder = node.in_data("snapshots")
     before = set(os.listdir(folder))
     rot(next(os.path.join(folder, name) for name in before if name.endswith(".sqlite")))
-    assert ".sqlite: page" in node.wait_log("the disk has damaged")
+    assert ".sqlite: page" in node.wait_log("disk corruption detected in")
     wait_until(lambda: not before & {n for n in os.listdir(folder) if n.endswith(".sqlite")}, "another snapshot")
     assert CAUSE.search(checked(node)["found"])
     for part in "sums", "manifest":
-        rounds, found = checked(node)["rounds"], node.log().count("the disk has damaged")
+        rounds, found = checked(node)["rounds"], node.log().count("disk corruption detected in")
         path = next(os.path.join(folder, name) for name in os.listdir(folder) if part in name)
         rot(path, 20)
         if part == "manifest":
             node.wait_log("it is written again")
         else:
-            wait_until(lambda n=found: node.log().count("the disk has damaged") > n, "the damage to be found")
+            wait_until(lambda n=found: node.log().count("disk corruption detected in") > n, "the damage to be found")
             wait_until(lambda p=path: not os.path.exists(p), "another snapshot")
         wait_until(lambda r=rounds: checked(node)["rounds"] > r + 2, "two rounds")
     damaged = checked(node)["damaged"]
@@ -148,7 +148,7 @@ def test_a3_a_log_that_rots_is_found_while_the_database_still_holds_what_it_says
     node.kill()
     node.start()
     path = damage_row(node, "row-0007")
-    assert os.path.dirname(path) in node.wait_log("the disk has damaged")
+    assert os.path.dirname(path) in node.wait_log("disk corruption detected in")
     wait_until(lambda: store(node)["raft"]["last_snapshot_index"] > 20, "a snapshot that covers it")
     node.kill()
     node.start()
@@ -161,7 +161,7 @@ def test_a2_a_database_that_rots_is_found_while_nobody_reads_it(node):
     node.execute(*BIG)
     snapshot(node)
     change_digits(node.in_data("db.sqlite"))
-    node.wait_log("has a damaged disk: page")
+    node.wait_log("has disk corruption: page")
     wait_until(lambda: ask(node) == RIGHT, "the right sum")
     wait_until(lambda: checked(node)["damaged"] > 0, "a note")
 

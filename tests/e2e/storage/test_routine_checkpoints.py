@@ -53,7 +53,7 @@ class Writer:
 
     def check(self):
         assert self.node.one(TOTAL) == self.total and self.node.one("PRAGMA integrity_check") == "ok"
-        assert "damaged" not in self.node.log()
+        assert "corrupt" not in self.node.log()
 
 
 def counter(node, name):
@@ -189,7 +189,7 @@ def test_the_previous_release_opens_a_directory_that_was_killed_between_checkpoi
     node.kill().program = previous_release
     node.start().wait_rows(TOTAL, [[writer.total]])
     assert int(RESTORED.search(node.log())[1]) >= 1000
-    assert node.one("PRAGMA integrity_check", params="?level=none") == "ok" and "damaged" not in node.log()
+    assert node.one("PRAGMA integrity_check", params="?level=none") == "ok" and "corrupt" not in node.log()
 
 
 @pytest.mark.soak

@@ -132,4 +132,4 @@ def test_the_disk_check_continues_after_a_restart(node):
         node.start("-disk-check-int", "24h")
         for page in pages_done - 1, pages_done + 1000:
             os.pwrite(file.fileno(), b"corrupt", (page - 1) * 4096 + 100)
-    assert f"page {pages_done + 1000} " in node.wait_log("the disk has damaged")
+    assert f"page {pages_done + 1000} " in node.wait_log("disk corruption detected in")

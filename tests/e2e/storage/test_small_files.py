@@ -52,7 +52,7 @@ def test_a_damaged_small_file_is_written_anew(node, name):
         assert node.query("SELECT * FROM c") == ROW
         wait_until(lambda: os.path.exists(path) and text_of(path) != bad, "a new " + name)
         said = [line for line in node.log().splitlines() if path in line]
-        assert len(said) == 1 and "damaged" in said[0], (bad, said)
+        assert len(said) == 1 and " corrupt" in said[0], (bad, said)
         node.restart()
         assert path not in node.log()
         assert node.query("SELECT * FROM c") == ROW
@@ -78,7 +78,7 @@ def test_one_of_an_earlier_version_is_noticed_by_what_it_says(node, name, text):
     put(node.in_data(name), text)
     node.start()
     assert node.query("SELECT * FROM c") == ROW
-    assert "damaged" in node.log()
+    assert " corrupt" in node.log()
     for name in FILES:
         assert b"\nchecksum " in text_of(node.in_data(name)), name
 
@@ -108,7 +108,7 @@ def test_the_advice_is_no_trap_where_an_earlier_version_wrote_the_file(node):
     put(node.in_data("settings-id"), b"0123456789abcdee\n")  # other extensions
     node.launch()
     assert node.wait_end() == 1
-    assert "If this node never ran so, %s is damaged: remove that file alone" % node.in_data("settings-id") in node.log()
+    assert "If this node never ran so, %s is corrupt: remove that file alone" % node.in_data("settings-id") in node.log()
     os.unlink(node.in_data("settings-id"))
     node.start()
     assert node.query("SELECT * FROM c") == ROW
@@ -128,7 +128,7 @@ def test_a_recovery_draws_no_number_that_others_would_not_know(node):
         if len(members) > 1:
             node.launch()
             assert node.wait_end() == 1
-            assert "or else cluster-id of another, to cluster-id: %s is damaged" % path in node.log()
+            assert "or else cluster-id of another, to cluster-id: %s is corrupt" % path in node.log()
     node.start()
     assert node.query("SELECT * FROM c") == ROW
 

@@ -93,7 +93,7 @@ def outrun_the_copy(node, disk):  # noqa: F811
             writes = pool.submit(lambda: [node.execute(change(1000)) for _ in range(20)])
             wait([writes], timeout=1)  # they cannot finish, and without backpressure they fail in that time
         writes.result()
-    assert node.query(TOTAL) == [[3000, 21200]] and "made anew" not in node.log()
+    assert node.query(TOTAL) == [[3000, 21200]] and not node.has_rebuilt()
     assert node.kill().start().query(TOTAL) == [[3000, 21200]]
 
 

@@ -323,7 +323,7 @@ def test_a_load_loses_those_that_are_open(running):
     for body, kind in (running.get("/db/backup").body, "application/octet-stream"), ("CREATE TABLE u(a);", "text/plain"):
         tx = begin(running, "INSERT INTO t(v) VALUES(1)")
         assert running.post("/db/load", body, headers={"Content-Type": kind}).status == 200
-        tx.refused(409, "transaction lost: the database was loaded anew")
+        tx.refused(409, "transaction lost: the database was replaced")
     begin(running, "INSERT INTO u VALUES(1)").commit()
     assert running.one("SELECT count(*) FROM t") == 0
 

@@ -160,7 +160,7 @@ def test_a10_the_shell_says_when_nobody_knows_the_outcome(running, swallower, tm
     dump.write_text("INSERT INTO t(v) VALUES('restored');\n")
     way = swallower(running, "broken")
     done = shell(way.port, running.http, ".restore %s" % dump)
-    assert "nobody knows whether it was carried out" in done.stderr
+    assert "it may or may not have been executed" in done.stderr
     assert running.query("SELECT v FROM t") == [["restored"]]  # once
 
 

@@ -158,7 +158,7 @@ def test_a_restore_takes_the_image_of_another_pin_but_not_its_writes(node, direc
     node.flags = []
     node.start().execute("INSERT INTO t VALUES(3)")  # never uploaded
     start(node.stop(), pins[1], "-auto-backup", backup_config(directory)).wait_log("has a new base")
-    node.wait_log("no moment among them can be restored")
+    node.wait_log("no point among them can be restored")
     upload(4)
     node.stop().flags = []
     assert restored(pins[1], "image", "-until", str(second - 1)) == [1]

@@ -19,7 +19,7 @@ def test_an_upgrade_rebuilds_them_without_a_write(node, directory, end):
     node.execute(*REWRITE)
     assert node.one("PRAGMA integrity_check") == "ok"
     assert node.restart().query(FILE_LOOKUPS) == RIGHT
-    assert "made indexes anew" not in node.log()
+    assert "rebuilt indexes" not in node.log()
 
 
 def test_a_loaded_backup_has_them_rebuilt(node, directory):

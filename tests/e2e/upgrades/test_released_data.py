@@ -139,7 +139,7 @@ def test_a_node_that_joins_gets_the_rows_of_a_killed_first_release(cluster, dire
     expected = rows(first.start())
     joiner = cluster.add()
     releases.wait_equal_hashes(cluster)
-    assert rows(joiner) == expected and "made anew" not in joiner.log()
+    assert rows(joiner) == expected and not joiner.has_rebuilt()
 
 
 @pytest.mark.parametrize("release", since(SECOND))
@@ -209,7 +209,7 @@ def test_e6_equal_hashes_mean_equal_rows_after_an_upgrade(addresses, cluster, di
     releases.wait_content_check(cluster)
     for node in cluster.nodes:
         assert rows(node) == expected
-    assert [node.id for node in cluster.nodes if "made anew" in node.log()] == repaired
+    assert [node.id for node in cluster.nodes if node.has_rebuilt()] == repaired
 
 
 @pytest.mark.soak

@@ -98,7 +98,7 @@ def check_rows(nodes, expected):
     for node in nodes:
         node.wait_rows("SELECT rowid, * FROM gaps ORDER BY 1", expected["gaps"])
         assert rows(node) == expected
-        assert "made anew" not in node.log()
+        assert not node.has_rebuilt()
 
 
 @pytest.mark.parametrize("end", ["killed", "clean"])

@@ -98,7 +98,7 @@ def test_no_write_waits_for_a_rebuild_and_an_application_keeps_running(disks, cl
         for writer in writers:
             writer.enough.set()
             writer.join()
-    assert not any("made indexes anew" in node.log() or "disk is full" in node.log() for node in cluster.nodes)
+    assert not any("rebuilt indexes" in node.log() or "disk is full" in node.log() for node in cluster.nodes)
     assert host.process.poll() is None
     host.stop()
     assert {str(v) for v, in query(site.export() / "app.db", "SELECT v FROM t")} >= set(acknowledged())

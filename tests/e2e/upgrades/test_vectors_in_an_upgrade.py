@@ -76,4 +76,4 @@ def test_the_content_check_passes_with_vector_sql_in_the_schema(addresses, clust
     releases.wait_content_check(cluster)
     cluster.leader().write(*VECTOR_SQL[1:])
     assert cluster.wait_same("SELECT count(*) FROM vector_top_k('doc_e', '[1]', 9)") == [[4]]
-    assert not any("made anew" in node.log() for node in cluster.nodes)
+    assert not any(node.has_rebuilt() for node in cluster.nodes)

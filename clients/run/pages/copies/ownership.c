@@ -183,7 +183,7 @@ static void ownership_give(int fd, const char *path, const struct stat *copy, ui
         report("changed the owner of %s to %u:%u, so that the program can write it", path,
                user, group);
     else
-        report("warning: cannot give %s to user %u, who owns it on the other host: %s; "
+        report("warning: cannot give %s to user %u, its owner on the other host: %s; "
                "after a takeover, that user may be unable to write it",
                path, user, strerror(errno));
 }

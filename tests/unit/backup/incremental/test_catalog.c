@@ -113,7 +113,7 @@ static void of_two_that_were_written_side_by_side_none_is_the_newest(void **stat
     until = (struct link_until){.kind = UNTIL_TIME, .value = 150 * S};
     assert_int_equal(catalog_plan(&p, &c, &until, &why), ERR_INVALID);
     assert_non_null(
-        strstr(why.text, "last good moment is 1970-01-01T00:01:45Z (entry 40)"));
+        strstr(why.text, "last good point is 1970-01-01T00:01:45Z (entry 40)"));
     catalog_fini(&c);
 }
 

@@ -8,7 +8,7 @@
 #include "tests/unit/db/engine/db_test.h"
 
 #define DAMAGED                                                                          \
-    "this node's disk has damaged the database, which is made anew; try again soon"
+    "disk corruption detected: this node is rebuilding its database; retry shortly"
 
 struct told {
     int n;

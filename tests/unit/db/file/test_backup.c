@@ -1597,7 +1597,7 @@ static void an_index_that_fits_stays_as_it_is(void **state)
         fail_msg("%s", why.text);
     logger_free(logger);
     text = slurp(log);
-    assert_null(strstr(text, "anew"));
+    assert_null(strstr(text, "rebuilt"));
     free(text);
     unlink(log);
     unlink(backup_path(&f));

@@ -287,7 +287,7 @@ static void no_more_is_written_than_the_file_has(void **state)
     assert_int_equal(pwrite(fd, pages, sizeof pages, 0), sizeof pages);
     assert_int_equal(dbfile_check(path, NULL, 0, NULL, NULL, NULL, NULL, &why),
                      ERR_INVALID);
-    assert_non_null(strstr(why.text, "its pages are damaged"));
+    assert_non_null(strstr(why.text, "its pages are corrupt"));
     assert_int_equal(lseek(fd, 0, SEEK_END), sizeof pages);
     close(fd);
     unlink(path);

@@ -191,7 +191,7 @@ static void after_a_restart_of_the_machine_it_must_have_been_synced(void **state
     struct world *w = *state;
 
     assert_false(can_reuse(w, OTHER_BOOT));
-    assert_non_null(strstr(w->why.text, "mounted anew"));
+    assert_non_null(strstr(w->why.text, "remounted"));
     record(w, true);
     assert_true(can_reuse(w, OTHER_BOOT));
 }

@@ -163,7 +163,7 @@ static void what_is_hardly_meant_is_told(void **state)
         const char *file, *doubt;
     } some[] = {
         {"[{\"username\":\"a\",\"password\":\"b\",\"perms\":[\"all\"]}]", ""},
-        {"[]", "there is no user in it, so nobody may do anything"},
+        {"[]", "there is no user in it, so every request is refused"},
         {"[{\"username\":\"a\",\"perms\":[\"qurey\"]}]",
          "entry 1 grants the permission \"qurey\", which does not exist; there are all, "
          "join, join-read-only, join-read-replica, remove, execute, query, changes, "

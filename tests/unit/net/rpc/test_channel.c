@@ -256,7 +256,7 @@ static void a_peer_that_swallows_everything_is_found_dead(void **state)
     fake_greet(&f);
     WAIT(&w, got.done);
     assert_int_equal(got.why.code, ERR_UNREACHABLE);
-    assert_non_null(strstr(got.why.text, "no answer to a ping"));
+    assert_non_null(strstr(got.why.text, "no response to a ping"));
     assert_int_equal(stats_of(&w.here).dead_peers, 1);
     fake_close(&f);
     world_close(&w);
@@ -286,7 +286,7 @@ static void a_caller_that_vanished_is_found_dead_by_the_server(void **state)
     fd = plain_connect(&w);
     assert_int_equal(send(fd, bytes, len, 0), len);
     WAIT(&w, held_gone == 1);
-    assert_true(said(&w.there, "node 3: no answer to a ping within 30 ms"));
+    assert_true(said(&w.there, "node 3: no response to a ping within 30 ms"));
     close(fd);
     world_close(&w);
 }

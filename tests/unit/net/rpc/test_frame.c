@@ -393,7 +393,7 @@ static void strangers_are_told_apart(void **state)
 #define GUESS(bytes) frame_guess((const uint8_t *)(bytes), sizeof(bytes) - 1)
     assert_string_equal(GUESS("GET / HTTP/1.1"), "an HTTP request");
     assert_string_equal(GUESS("PRI * HTTP/2.0"), "an HTTP request");
-    assert_string_equal(GUESS("HTTP/1.1 400"), "an HTTP server's answer");
+    assert_string_equal(GUESS("HTTP/1.1 400"), "an HTTP response");
     assert_string_equal(GUESS("\x16\x03\x01\x02\x00"), "a TLS handshake");
     assert_string_equal(GUESS("SSH-2.0-x"), "an SSH greeting");
     assert_string_equal(GUESS("\x02"), "perhaps a node of another implementation");

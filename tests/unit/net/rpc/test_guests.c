@@ -161,7 +161,7 @@ static void t3_silent_connections_keep_nobody_out(void **state)
         close(fd[i]);
     }
     assert_in_range(open, 1, 10);
-    assert_true(said(&w.there, "nobody has logged in, closing the oldest"));
+    assert_true(said(&w.there, "unauthenticated connections, closing the oldest"));
     world_close(&w);
 }
 

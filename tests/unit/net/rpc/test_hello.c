@@ -450,8 +450,7 @@ static void dialing_another_protocol_says_what_it_is(void **state)
     WAIT(&w, got.done);
     assert_int_equal(got.why.code, ERR_UNSUPPORTED);
     assert_true(got.not_run);
-    assert_non_null(
-        strstr(got.why.text, "not our protocol, but an HTTP server's answer"));
+    assert_non_null(strstr(got.why.text, "not our protocol, but an HTTP response"));
     close(peer);
     close(fd);
     world_close(&w);

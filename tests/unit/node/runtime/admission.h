@@ -196,12 +196,12 @@ static const char *const recorded[] = {
     "m = stage 3, not ready: the database is about to be restored from a backup",
     "n = not ready: store not ready: the database is about to be restored from a backup",
     "o = not leader: not leader",
-    "p = stage 3, not ready: the leader is new, and has not yet told what is committed",
+    "p = stage 3, not ready: the leader is new, and has not yet reported what is committed",
     "q = not ready: this node has lost entries of its log, and has no data to show until it has them again",
     "r = not ready: this node was just started, and still applies its log",
     "s = leader not found: leader not found",
-    "t = not ready: this node was started without a leader, who has to tell what of its log is committed: it has no data to show until then",
-    "u = stage 3, not ready: node 1 is listed with another data directory. It gets nothing new, and has no vote, until the leader has let it in again",
-    "v = stage 3, not ready: this node has no vote yet, and asks the leader for it (a read-only node needs -raft-non-voter)",
+    "t = not ready: this node was started without a leader, which must report what of its log is committed: it has no data to show until then",
+    "u = stage 3, not ready: node 1 is listed with another data directory. It gets nothing new, and has no vote, until the leader has admitted it again",
+    "v = stage 3, not ready: this node has no vote yet, and is requesting one from the leader (a read-only node needs -raft-non-voter)",
 };
 /* clang-format on */

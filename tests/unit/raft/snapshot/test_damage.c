@@ -18,7 +18,7 @@
 #define BASE  "d/base-3-10-1000.sqlite"
 #define SUMS  "d/base-3-10-1000.sums-1"
 #define DELTA "d/3-20-1000.delta"
-#define HINT  "Damaged data" /* what can be done */
+#define HINT  "runbooks/corruption.md" /* what can be done */
 
 struct fixture {
     struct faulty *disk;

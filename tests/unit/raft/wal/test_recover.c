@@ -195,7 +195,7 @@ static void corrupt_every_byte(uint64_t segments, uint32_t len)
         else if (batch_of(&s, at) == BATCHES && is_cut(disk))
             cut++;
         else
-            refuses_or_has_all(disk, &s.models[BATCHES], s.path, "damaged", &refused);
+            refuses_or_has_all(disk, &s.models[BATCHES], s.path, "corrupt", &refused);
         faulty_free(disk);
     }
     /* Entries are most of it.  Only if a length is damaged, the rest might be missing. */
@@ -792,7 +792,7 @@ static void records_of_another_segment_are_not_taken_for_this_ones(void **state)
     first = faulty_bytes(s.disk, faulty_name(s.disk, 0), NULL);
     last = faulty_bytes(s.disk, s.path, NULL);
     memcpy(last + s.ends[BATCHES], first + SEGMENT_HEADER, 4096);
-    refuses(s.disk, ERR_CORRUPT, s.path, "the last record is damaged");
+    refuses(s.disk, ERR_CORRUPT, s.path, "the last record is corrupt");
     sample_free(&s);
 }
 
