@@ -1,13 +1,20 @@
 /* SPDX-License-Identifier: MIT */
 #include "clients/run/common/child.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
+
+#include "clients/run/common/array.h"
+
+enum { ANCESTORS_MAX = 64, CLOCK_LAG_MAX_MS = 50 };
 
 void child_block_signals(sigset_t *blocked, sigset_t *original)
 {
@@ -49,6 +56,67 @@ void child_exec(char **command, const sigset_t *mask)
 
     dprintf(STDERR_FILENO, "rqlite-run: %s: %s\n", *command, strerror(error));
     _exit(error == ENOENT ? EXIT_NOT_FOUND : EXIT_CANNOT_RUN);
+}
+
+static int64_t child_now_ns(clockid_t clock)
+{
+    struct timespec now;
+
+    clock_gettime(clock, &now);
+    return now.tv_sec * 1000000000 + now.tv_nsec;
+}
+
+/* File times come from the coarse clock, which lags by a few milliseconds. Until it has
+ * caught up, a new file would seem older than the start. */
+int64_t child_start_time_ns(void)
+{
+    const int64_t now_ns = child_now_ns(CLOCK_REALTIME);
+
+    for (int ms = 0;
+         ms < CLOCK_LAG_MAX_MS && child_now_ns(CLOCK_REALTIME_COARSE) < now_ns; ms++)
+        usleep(1000);
+    return now_ns;
+}
+
+pid_t child_parent_of(pid_t process)
+{
+    char path[64], text[512] = "";
+
+    snprintf(path, sizeof path, "/proc/%d/stat", process);
+    FILE *file = fopen(path, "re");
+
+    if (!file) return 0;
+    text[fread(text, 1, sizeof text - 1, file)] = 0;
+    fclose(file);
+    const char *after_name = strrchr(text, ')'); /* the state and the parent follow */
+
+    return after_name && strlen(after_name) > 4 ? (pid_t)strtol(after_name + 4, NULL, 10)
+                                                : 0;
+}
+
+bool child_is_descendant(pid_t process)
+{
+    for (int i = 0; process > 0 && i < ANCESTORS_MAX; i++)
+        if ((process = child_parent_of(process)) == getpid()) return true;
+    return false;
+}
+
+size_t child_list_descendants(pid_t **out)
+{
+    DIR *processes = opendir("/proc");
+    size_t n = 0, capacity = 0;
+
+    *out = NULL;
+    if (!processes) return 0;
+    for (const struct dirent *entry; (entry = readdir(processes));) {
+        const pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
+
+        if (child_is_descendant(process) &&
+            array_reserve(out, &capacity, n + 1, sizeof **out))
+            (*out)[n++] = process;
+    }
+    closedir(processes);
+    return n;
 }
 
 /* The terminal signals the whole process group, except for a hangup of its leader. */

@@ -6,6 +6,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 /* As env(1) and timeout(1). */
 enum { EXIT_LAUNCHER = 125, EXIT_CANNOT_RUN = 126, EXIT_NOT_FOUND = 127 };
@@ -17,6 +18,13 @@ bool child_start_thread(pthread_t *thread, void *(*run)(void *), void *context);
 /* As fork(). The child is killed when the calling thread ends. */
 pid_t child_fork(void);
 _Noreturn void child_exec(char **command, const sigset_t *mask);
+/* The current time. Files that change from now on get no earlier one, and others no later one. */
+int64_t child_start_time_ns(void);
+/* Returns 0 if the process has ended. */
+pid_t child_parent_of(pid_t process);
+bool child_is_descendant(pid_t process);
+/* Lists this process's descendants. The caller frees the list. */
+size_t child_list_descendants(pid_t **out);
 bool child_should_forward(const siginfo_t *info);
 /* Returns the exit status in a wait status, or dies of its signal. */
 int child_exit_status(int status);

@@ -100,7 +100,7 @@ static struct outside_file *outside_databases_slot(const char *path)
     return oldest;
 }
 
-void outside_databases_note(const char *path, bool is_sqlite)
+static void outside_databases_add(const char *path, bool is_sqlite, int64_t since_ns)
 {
     if (outside_databases_is_excluded(path)) return;
     pthread_mutex_lock(&mutex);
@@ -112,12 +112,24 @@ void outside_databases_note(const char *path, bool is_sqlite)
         *file = (struct outside_file){.path = copy,
                                       .database = outside_databases_stamp(path, ""),
                                       .wal = outside_databases_stamp(path, "-wal")};
+        if (file->database.mtime_ns >= since_ns) file->database.bytes = 0;
+        if (file->wal.mtime_ns >= since_ns) file->wal.bytes = 0;
     }
     if (file) {
         file->is_sqlite |= is_sqlite;
         file->noted = ++n_noted;
     }
     pthread_mutex_unlock(&mutex);
+}
+
+void outside_databases_note(const char *path, bool is_sqlite)
+{
+    outside_databases_add(path, is_sqlite, INT64_MAX);
+}
+
+void outside_databases_note_late(const char *path, int64_t since_ns)
+{
+    outside_databases_add(path, true, since_ns);
 }
 
 bool outside_databases_find_written(char path[PATH_MAX], uint64_t *age_ms)

@@ -24,6 +24,8 @@ bool outside_databases_is_excluded(const char *path);
 /* The program is about to open this absolute path. Unless `is_sqlite`, only a file with
  * SQLite's header counts, which an encrypted database lacks. */
 void outside_databases_note(const char *path, bool is_sqlite);
+/* The same for a database that it may have written already, at or after that file time. */
+void outside_databases_note_late(const char *path, int64_t since_ns);
 /* Finds one that has changed since it was noted, and still exists. `age_ms` is the time since a
  * call first found it. */
 bool outside_databases_find_written(char path[PATH_MAX], uint64_t *age_ms);

@@ -1,4 +1,6 @@
 """A launcher whose --dir or --db misses the program's database does not report success, and stops no replicated application."""
+import contextlib
+import sqlite3
 import subprocess
 import time
 
@@ -32,6 +34,29 @@ class Application:
 
     def run(self, script, *flags, status=0):
         return self.host.outside(*self.command(script, flags), status=status, **self.options)
+
+
+def build_with_own_sqlite(host, *flags):
+    """./own FILE SQL [wait]. Without arguments, it prints a long help text."""
+    (host / "own.c").write_text("""#include <sqlite3.h>
+#include <stdio.h>
+#include <unistd.h>
+int main(int n, char **a) {
+    sqlite3 *db;
+    if (n < 3) return printf("%9000s", "usage") < 0;
+    return sqlite3_open(a[1], &db) || sqlite3_exec(db, a[2], 0, 0, 0) || (n > 3 && pause());
+}""")
+    subprocess.run(["cc", host / "own.c", "-l:libsqlite3.a", "-lm", "-o", host / "own", *flags], check=True, capture_output=True)
+
+
+@pytest.fixture
+def static(site):
+    """Statement forwarding, and a program that the loader cannot reach."""
+    if SANITIZED:
+        pytest.skip("needs the sanitizer's runtime")
+    application = Application(site, "forwarding")
+    build_with_own_sqlite(application.host, "-static")
+    return application
 
 
 @pytest.fixture(params=MODES)
@@ -126,12 +151,36 @@ def test_a_second_database_outside_the_directory_is_a_warning(wiki):
 @pytest.mark.skipif(SANITIZED, reason="needs the sanitizer's runtime")
 def test_statement_forwarding_sees_the_wrong_path_of_a_program_with_its_own_sqlite(site):
     app = Application(site, "forwarding")
-    (app.host / "own.c").write_text("#include <sqlite3.h>\nint main(int n, char **a) { sqlite3 *db; return sqlite3_open(a[1], &db) || sqlite3_exec(db, a[2], 0, 0, 0); }")
-    subprocess.check_call(["cc", app.host / "own.c", "-l:libsqlite3.a", "-lm", "-o", app.host / "own"])
+    build_with_own_sqlite(app.host)
     assert f"writes {app.host / 'app.db'}," in app.run(f"./own app.db '{WRITE}'", status=125).stderr
     assert rows(app.host / "app.db") == [1]
     app.run("./own app.db 'SELECT v FROM t'; ./own :memory: 'SELECT sqlite_version()'")
     app.run("./own app.db 'INSERT INTO t VALUES(2)'", "--exclude", app.host / "app.db")
+
+
+def test_a_static_job_with_a_wrong_path_fails(static, site):
+    static.host.outside("mkdir", "-p", "var/lib")
+    for name, journal in ("app.db", "DELETE"), ("var/lib/app.db", "WAL"), (site.directory / "named.db", "OFF"):
+        word = name if journal == "OFF" else f"$(echo {name[::-1]} | rev)"
+        refusal = static.run(f"./own {word} 'PRAGMA journal_mode={journal}; {WRITE}'", status=125).stderr
+        assert f"writes {static.host / name}," in refusal and rows(static.host / name) == [1]
+
+
+@pytest.mark.exhaustive
+def test_a_static_program_that_writes_no_database_is_no_mistake(static):
+    static.run(f"./own cache.db '{WRITE}'", "--exclude", static.host / "cache.db")
+    static.run("./own; ./own cache.db 'SELECT v FROM t'; ./own >help.txt")
+    with contextlib.closing(sqlite3.connect(static.host / "anothers.db")) as db:
+        db.executescript(WRITE)
+        static.run("./own; touch anothers.db")
+    static.run(f"./own cache.db 'INSERT INTO t VALUES(2)'; {SQLITE3} data/app.db '{WRITE}'")
+    static.run("./own cache.db 'INSERT INTO t VALUES(3)'")
+
+
+@pytest.mark.soak
+def test_a_static_service_with_a_wrong_path_is_stopped_with_its_wrapper(static, site):
+    refusal = static.run(f"cd ..; ./{static.host.directory.name}/own far$((1)).db '{WRITE}' wait; true", status=125).stderr
+    assert f"writes {site.directory / 'far1.db'}," in refusal
 
 
 def test_statement_forwarding_refuses_a_second_database(empty_site):

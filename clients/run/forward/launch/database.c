@@ -173,7 +173,8 @@ static enum err database_import(const char *path, struct why *why)
     return e ? e : database_copy_permissions(kept, path, why);
 }
 
-enum err database_prepare(const char *path, bool import, struct why *why)
+enum err database_prepare(const char *path, bool import, bool *has_tables,
+                          struct why *why)
 {
     enum placeholder_state state = placeholder_inspect(path);
     struct catalog catalog = {0};
@@ -191,7 +192,7 @@ enum err database_prepare(const char *path, bool import, struct why *why)
     if (catalog_probe(&(struct batch_source){0}, &catalog, why) ||
         database_check_mode(path, &catalog, why))
         return why->code;
-    bool has_schema = catalog.has_tables;
+    const bool has_schema = *has_tables = catalog.has_tables;
 
     if (state == PLACEHOLDER_DATABASE && (has_schema || catalog.has_pages))
         return why_set(why, ERR_EXISTS,

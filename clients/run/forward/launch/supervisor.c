@@ -14,6 +14,7 @@
 #include "clients/run/common/outside_databases.h"
 #include "clients/run/forward/launch/copy_watch.h"
 #include "clients/run/forward/launch/launch.h"
+#include "clients/run/forward/launch/unreached.h"
 #include "core/base/clock.h"
 
 enum { CHECK_NS = 200000000, GRACE_MS = 3000 };
@@ -24,6 +25,7 @@ struct supervisor {
     char witness[32];
     struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
     struct copy_watch copies;
+    struct unreached unreached;
     sigset_t signals;
     pid_t child;
     uint64_t bypassed_at_ms;          /* 0 if not */
@@ -45,10 +47,11 @@ static bool supervisor_detect_wrong_path(struct supervisor *s, bool has_ended)
     char written[PATH_MAX], text[4 * sizeof why.text];
     uint64_t age_ms;
 
-    if (s->has_tables || supervisor_has_opened(s) ||
-        !outside_databases_find_written(written, &age_ms))
-        return false;
-    if ((has_ended || age_ms >= OUTSIDE_DATABASES_GRACE_MS) &&
+    if ((s->has_tables && s->has_named_other) || supervisor_has_opened(s)) return false;
+    if (!has_ended) unreached_poll(&s->unreached);
+    if (has_ended && !s->has_tables) unreached_search(&s->unreached);
+    if (!outside_databases_find_written(written, &age_ms)) return false;
+    if (!s->has_tables && (has_ended || age_ms >= OUTSIDE_DATABASES_GRACE_MS) &&
         !catalog_read(&source, &catalog, &why) && !(s->has_tables = catalog.has_tables)) {
         outside_databases_refuse(written, "--db", s->path, &why);
         fprintf(stderr, "rqlite-run: %s\n", escape_text(text, sizeof text, why.text));
@@ -83,6 +86,18 @@ static bool supervisor_detect_bypass(struct supervisor *s, bool has_ended)
     return true;
 }
 
+/* A shell would not pass the signal on to the program that it has started. */
+static void supervisor_stop(const struct supervisor *s)
+{
+    pid_t *processes;
+    size_t n = child_list_descendants(&processes);
+
+    kill(s->child, SIGTERM);
+    while (n-- > 0)
+        if (processes[n] != s->child) kill(processes[n], SIGTERM);
+    free(processes);
+}
+
 static int supervisor_wait(struct supervisor *s)
 {
     for (;;) {
@@ -97,7 +112,7 @@ static int supervisor_wait(struct supervisor *s)
         /* As process 1 of a container, it also inherits orphans. */
         for (pid_t ended; (ended = waitpid(-1, &status, WNOHANG)) > 0;)
             if (ended == s->child) return status;
-        if (supervisor_detect_bypass(s, false)) kill(s->child, SIGTERM);
+        if (supervisor_detect_bypass(s, false)) supervisor_stop(s);
         if (s->bypassed_at_ms && clock_real_ms() - s->bypassed_at_ms > GRACE_MS)
             kill(s->child, SIGKILL);
     }
@@ -127,9 +142,10 @@ static void supervisor_check_witness(struct supervisor *s)
     unlink(s->witness);
 }
 
-int supervisor_run(char **command, const char *path)
+int supervisor_run(char **command, const char *path, bool has_tables)
 {
     struct supervisor s = {.path = path,
+                           .has_tables = has_tables,
                            .witness = "/tmp/rqlite-run-XXXXXX",
                            .witness_opens = {.fd = -1, .events = POLLIN}};
     /* A driver that avoids libc leaves one trace: it opens the placeholder for writing. */
@@ -143,6 +159,7 @@ int supervisor_run(char **command, const char *path)
     unlink(s.marker);
     supervisor_create_witness(&s);
     copy_watch_start(&s.copies, path, s.witness);
+    unreached_start(&s.unreached, command, path);
     child_block_signals(&s.signals, &original);
     if ((s.child = child_fork()) == 0) child_exec(command, &original);
     if (s.child < 0) {

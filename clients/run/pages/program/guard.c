@@ -34,22 +34,6 @@ bool guard_is_stop_signal(int number)
     return number == SIGTERM || number == SIGINT || number == SIGQUIT;
 }
 
-static pid_t guard_parent_of(pid_t process)
-{
-    char path[64], text[512] = "";
-
-    snprintf(path, sizeof path, "/proc/%d/stat", process);
-    FILE *file = fopen(path, "re");
-
-    if (!file) return 0;
-    text[fread(text, 1, sizeof text - 1, file)] = 0;
-    fclose(file);
-    const char *after_name = strrchr(text, ')'); /* the state and the parent follow */
-
-    return after_name && strlen(after_name) > 4 ? (pid_t)strtol(after_name + 4, NULL, 10)
-                                                : 0;
-}
-
 /* Returns how many there are. Children keep their IDs until they are reaped. */
 static size_t guard_signal_children(int number)
 {
@@ -60,7 +44,7 @@ static size_t guard_signal_children(int number)
     for (struct dirent *entry; processes && (entry = readdir(processes));) {
         pid_t process = (pid_t)strtol(entry->d_name, NULL, 10);
 
-        if (process <= 0 || guard_parent_of(process) != self) continue;
+        if (process <= 0 || child_parent_of(process) != self) continue;
         kill(process, number);
         n++;
     }

@@ -15,16 +15,15 @@
 #include <unistd.h>
 
 #include "clients/run/common/array.h"
+#include "clients/run/common/child.h"
 #include "clients/run/pages/commit/rules.h"
 #include "clients/run/pages/tree/mappings.h"
 #include "clients/run/pages/tree/tree.h"
 
 enum {
     TEXT_BYTES = 512,
-    /* Fields of /proc/PID/stat, counted from the state. */
-    FIELD_PARENT = 2,
-    FIELD_START = 20, /* in clock ticks since the boot */
-    ANCESTORS_MAX = 64
+    /* In /proc/PID/stat, counted from the state: its start, in clock ticks since the boot. */
+    FIELD_START = 20
 };
 
 void writers_forget(struct writers *w)
@@ -51,6 +50,7 @@ struct writers_scan {
     uint64_t log; /* unless 0, descriptors that only append to this inode are not added */
     bool has_appender; /* there is such a descriptor */
     int process;       /* its directory in /proc */
+    pid_t id;
 };
 
 /* The permissions of a link in /proc/PID/fd or map_files are the file's access mode. */
@@ -98,20 +98,6 @@ static uint64_t writers_stat_field(int process, const char *stat_file, int field
     return at ? strtoull(at, NULL, 10) : 0;
 }
 
-/* Is it a descendant of the launcher, so that the hook sees its mappings? */
-static bool writers_is_program(int process)
-{
-    uint64_t parent = writers_stat_field(process, "stat", FIELD_PARENT);
-    char path[48];
-
-    for (int i = 0; parent && i < ANCESTORS_MAX; i++) {
-        if (parent == (uint64_t)getpid()) return true;
-        snprintf(path, sizeof path, "/proc/%" PRIu64 "/stat", parent);
-        parent = writers_stat_field(AT_FDCWD, path, FIELD_PARENT);
-    }
-    return false;
-}
-
 static bool writers_appends(const struct writers_scan *scan, const char *descriptor)
 {
     char name[NAME_MAX + 8], text[TEXT_BYTES];
@@ -121,9 +107,9 @@ static bool writers_appends(const struct writers_scan *scan, const char *descrip
         writers_read_text(scan->process, name, text) ? strstr(text, "flags:") : NULL;
     const long flags = field ? strtol(field + strlen("flags:"), NULL, 8) : 0;
 
-    return flags & O_APPEND &&
-           ((flags & O_ACCMODE) == O_WRONLY ||
-            (scan->trusts_append && writers_is_program(scan->process)));
+    /* The hook sees only the mappings of the launcher's descendants. */
+    return flags & O_APPEND && ((flags & O_ACCMODE) == O_WRONLY ||
+                                (scan->trusts_append && child_is_descendant(scan->id)));
 }
 
 static void writers_scan_descriptors(struct writers_scan *scan)
@@ -160,6 +146,7 @@ static void writers_scan(struct writers_scan *scan)
             (scan->process =
                  openat(dirfd(processes), process->d_name, O_PATH | O_CLOEXEC)) < 0)
             continue;
+        scan->id = (pid_t)strtol(process->d_name, NULL, 10);
         if (writers_stat_field(scan->process, "stat", FIELD_START) >= since) {
             /* A process maps a file before it closes it. */
             if (scan->with_descriptors) writers_scan_descriptors(scan);
