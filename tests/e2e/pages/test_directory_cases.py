@@ -303,7 +303,7 @@ def test_lock_files_are_replicated_as_a_kill_would_leave_them(wiki, node):
 @pytest.mark.parametrize("script, warning", [
     ("mkfifo pipe", "pipe is not replicated, because it is a FIFO"), ("ln -s ../../x out", "out leads out of the directory"),
     ("python3 -c 'import socket; socket.socket(1).bind(\"sock\")'", "sock is not replicated, because it is a socket"),
-    ("python3 -c 'import os; os.dup2(os.open(\"f\", os.O_WRONLY | os.O_CREAT | os.O_SYNC), 2)'", "through standard error"),
+    ("python3 -c 'import os; os.dup2(os.open(\"f\", os.O_WRONLY | os.O_CREAT | os.O_SYNC), 2)'", "standard error is now"),
     ("sqlite3 ../out.db 'CREATE TABLE t(v)'", "out.db, which is not replicated"),
     ("python3 -c 'import os; open(\"../f\", \"w\"); os.setxattr(\"../f\", \"user.a\", b\"\"); os.rename(\"../f\", \"f\")'", "such as user.a")])
 def test_what_is_not_replicated_gets_one_warning(wiki, script, warning):

@@ -287,7 +287,7 @@ SYNCED_OUTSIDE = f"os.mkdir('out'), (fd := os.open('out/f', os.O_WRONLY | os.O_C
 @pytest.mark.parametrize("steps", [
     f"{SYNCED_OUTSIDE}, os.rename('out/f', 'data/doc')", f"{SYNCED_OUTSIDE}, os.link('out/f', 'data/new')", f"{SYNCED_OUTSIDE}, os.rename('out', 'data/new')",
     f"(fd := os.open('data', os.O_WRONLY | os.O_TMPFILE)), {WRITE_AND_SYNC}, os.link(f'/proc/self/fd/{{fd}}', 'new', dst_dir_fd=os.open('data', 0))",
-    f"os.write(os.dup2(os.open('data/new', os.O_WRONLY | os.O_CREAT | os.O_SYNC), 2), bytes({2 * MB}))"], ids=["rename", "link", "directory", "tmpfile", "o_sync"])
+    f"os.write(os.dup2(os.dup2(os.open('data/new', os.O_WRONLY | os.O_CREAT | os.O_SYNC), 2), 99), bytes({2 * MB}))"], ids=["rename", "link", "directory", "tmpfile", "o_sync"])
 def test_a_synced_file_beyond_the_size_limit_fails_a_commit_although_it_is_open(wiki, steps):
     worker = create(wiki, "echo old > doc").start(flags=["--max-size", "1MB"]).connect("PRAGMA journal_mode=WAL")
     worker.evaluate(steps)

@@ -1,29 +1,13 @@
 """The kernel decides the calls that the launcher traps, also if signals restart them, and also before Linux 5.19."""
-import ctypes
 import errno
-import platform
-import struct
 import subprocess
 
 import pytest
-from conftest import LIBC
 from directory_hosts import create, stored, wiki  # noqa: F401 (fixture)
 from pages_hosts import PYTHON, USER, empty_site, site  # noqa: F401 (fixtures)
+from sandboxes import as_before_5_19
 
 needs_root = pytest.mark.skipif(not USER, reason="needs root")
-WAIT_KILLABLE_RECV = 1 << 5
-
-
-def as_before_5_19():
-    """Makes seccomp() reject the flag, as those kernels do."""
-    number = {"x86_64": 317, "aarch64": 277}[platform.machine()]
-    steps = [(0x20, 0, 0, 0), (0x15, 0, 3, number), (0x20, 0, 0, 24), (0x45, 0, 1, WAIT_KILLABLE_RECV),
-             (6, 0, 0, 0x50000 | errno.EINVAL), (6, 0, 0, 0x7fff0000)]
-    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
-    LIBC.prctl(38, *map(ctypes.c_ulong, (1, 0, 0, 0)))
-    assert LIBC.prctl(22, ctypes.c_ulong(2), struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
-
-
 KERNELS = pytest.mark.parametrize("kernel", [pytest.param(None, id="current"), pytest.param(as_before_5_19, id="5.14")])
 PRELUDE = """
 import ctypes, os, resource, signal, sqlite3, time

@@ -2,6 +2,7 @@
 #include "clients/run/pages/commit/page_map.h"
 
 #include <errno.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "clients/run/common/array.h"
@@ -119,6 +120,19 @@ uint32_t page_view_bytes(const struct page_view *view, uint32_t page)
     return view->end && rest < view->page_size ? (uint32_t)rest : view->page_size;
 }
 
+/* The part of the patch that lies in the page, with an offset from the page's start. */
+static struct page_patch page_patch_of(const struct page_view *view, uint32_t page)
+{
+    const struct page_patch *patch = &view->patch;
+    const uint64_t start = (uint64_t)(page - 1) * view->page_size;
+    const uint64_t from = MAX(start, patch->offset);
+    const uint64_t to = MIN(start + view->page_size, patch->offset + patch->len);
+
+    if (from >= to) return (struct page_patch){0};
+    return (struct page_patch){from - start, to - from,
+                               patch->data + (from - patch->offset)};
+}
+
 static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *out,
                           struct why *why)
 {
@@ -134,6 +148,9 @@ static enum err page_read(const struct page_view *view, uint32_t page, uint8_t *
     if (n < 0) return why_errno(why, "cannot read page %u", page);
     /* SQLite does not write unused pages, and reads zeros beyond the end of the file. */
     memset(out + n, 0, view->page_size - (size_t)n);
+    const struct page_patch part = page_patch_of(view, page);
+
+    if (part.len) memcpy(out + part.offset, part.data, part.len);
     return ERR_OK;
 }
 
@@ -141,7 +158,7 @@ static bool page_is_in_hole(struct page_comparison *c, uint32_t page)
 {
     const uint64_t at = (uint64_t)(page - 1) * c->view->page_size;
 
-    if (!c->view->may_have_holes) return false;
+    if (!c->view->may_have_holes || page_patch_of(c->view, page).len) return false;
     if (at < c->hole_from || at >= c->data_to) {
         const off_t data = lseek(c->view->db_fd, (off_t)at, SEEK_DATA);
 

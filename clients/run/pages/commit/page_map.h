@@ -22,6 +22,13 @@ struct content {
 
 bool page_content_equal(const struct content *a, const struct content *b);
 
+/* Bytes that a file is about to get. */
+struct page_patch {
+    uint64_t offset;
+    size_t len;
+    uint8_t *data;
+};
+
 /* A database, as a database file with some of its pages replaced by those of a log. */
 struct page_view {
     uint32_t page_size, pages;
@@ -30,8 +37,9 @@ struct page_view {
     /* The page's offset in the log, or 0. NULL if there is no log. */
     uint64_t (*find)(const void *index, uint32_t page);
     const void *index;
-    uint64_t end;        /* unless 0, the file counts as ending here */
-    bool may_have_holes; /* and no log; it is then worth looking for them */
+    uint64_t end;            /* unless 0, the file counts as ending here */
+    bool may_have_holes;     /* and no log; it is then worth looking for them */
+    struct page_patch patch; /* it replaces what db_fd has, and must lie before `end` */
 };
 
 /* How much of the page is before the view's end. */

@@ -205,6 +205,26 @@ static void filter_compile_mapping(struct filter_program *p, struct fd_range ran
     filter_test_ranges(p, range, SECCOMP_RET_ALLOW, SECCOMP_RET_USER_NOTIF);
 }
 
+/*
+ * A program may move a descriptor with O_SYNC to standard error, and so its writes are trapped.
+ * Shells do not retry after EINTR, so their duplicates pass: dup2(), and F_DUPFD from 10 on.
+ */
+static void filter_test_stderr(struct filter_program *p, const struct filter_call *call,
+                               size_t fd)
+{
+    enum { LOWEST_FD = 2, SHELL_FD_MIN = 10, TEST_LENGTH = 3 };
+
+    if (call->arguments[1] == ARG_NEW_FD || call->number == SYS_mmap ||
+        call->type == TRAP_TRUNCATE || call->type == TRAP_ALLOCATE)
+        return;
+    if (call->arguments[LOWEST_FD] == ARG_LOWEST_FD) {
+        filter_load_argument(p, LOWEST_FD);
+        filter_emit(p, BPF_JMP | BPF_JGE | BPF_K, SHELL_FD_MIN, TEST_LENGTH, 0);
+    }
+    filter_load_argument(p, fd);
+    filter_if(p, BPF_JEQ, STDERR_FILENO, true, SECCOMP_RET_USER_NOTIF);
+}
+
 /* Returns true if it ends with a jump, for which it has loaded the descriptor. */
 static bool filter_compile_call(struct filter_program *p, const struct filter_call *call,
                                 struct fd_range range)
@@ -235,6 +255,7 @@ static bool filter_compile_call(struct filter_program *p, const struct filter_ca
         filter_return(p, SECCOMP_RET_USER_NOTIF);
         return false;
     }
+    if (range.has_directory) filter_test_stderr(p, call, fd);
     filter_load_argument(p, fd);
     filter_emit(p, BPF_JMP | BPF_JA, 0, 0, 0);
     return true;

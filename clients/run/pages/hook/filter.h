@@ -4,8 +4,8 @@
  *
  * A filter sees only registers. So it traps every call that can change a file by its name,
  * and calls on a descriptor only within reserved ranges, where the launcher puts those
- * of the database. With a directory, it also traps syncs outside them, and with --trust-append
- * shared mappings.
+ * of the database. With a directory, it also traps syncs outside them and writes to standard
+ * error, and with --trust-append shared mappings.
  */
 #ifndef CLIENTS_RUN_PAGES_HOOK_FILTER_H
 #define CLIENTS_RUN_PAGES_HOOK_FILTER_H

@@ -247,6 +247,21 @@ bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags)
     return true;
 }
 
+int trap_borrow_fd(const struct trap *trap)
+{
+    char status[1024];
+
+    if (!trap_read_text(trap, "status", status, sizeof status)) return -1;
+    const int process = (int)syscall(
+        SYS_pidfd_open, (pid_t)strtol(trap_field(status, "\nTgid:"), NULL, 10), 0);
+
+    if (process < 0) return -1;
+    const int fd = (int)syscall(SYS_pidfd_getfd, process, trap->fd, 0);
+
+    close(process);
+    return fd;
+}
+
 ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity)
 {
     struct iovec parts[IOV_MAX];

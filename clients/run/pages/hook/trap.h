@@ -74,6 +74,8 @@ bool trap_read_group(const struct trap *trap, size_t index, gid_t *out);
 enum { TRAP_LINK_MAX = 48 };
 void trap_fd_link(const struct trap *trap, char out[TRAP_LINK_MAX]);
 bool trap_read_fd_state(const struct trap *trap, int64_t *position, int *flags);
+/* A duplicate of trap->fd. Container runtimes may allow that only with CAP_SYS_PTRACE. */
+int trap_borrow_fd(const struct trap *trap);
 /* The bytes of a write. They are copied only if they fit. Returns their number, or -1. */
 ssize_t trap_read_data(const struct trap *trap, void *out, size_t capacity);
 

@@ -4,6 +4,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/outside.h"
@@ -49,6 +50,8 @@ void intercept_acquire(struct intercept *in)
 {
     pthread_mutex_lock(&in->mutex);
     if (in->flight.n_places) calls_end_rename(in->barrier, flight_finish(&in->flight));
+    if (in->flight.write.patch.len)
+        calls_end_write(in->barrier, flight_finish(&in->flight));
 }
 
 void intercept_release(struct intercept *in)
@@ -216,7 +219,8 @@ static int intercept_dispatch(struct intercept *in, struct trap *trap)
     int response = UNRELATED;
 
     if (trap->type >= TRAP_SYNC) return intercept_tree_sync(in, trap);
-    if (trap->type == TRAP_BYPASS && !fd_range_contains(in->range, trap->fd))
+    if (intercept_synced_skips(in, trap)) return CONTINUE;
+    if (trap->number == SYS_mmap && !fd_range_contains(in->range, trap->fd))
         return intercept_tree_mapping(in, trap);
     if (trap->type == TRAP_CONFINE) return intercept_confine(in);
     if (trap->type == TRAP_CHANGE_USER) return intercept_change_user(in, trap);

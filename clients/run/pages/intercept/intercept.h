@@ -22,12 +22,12 @@ struct intercept {
     struct commit_group group;
     struct barrier *barrier; /* of the directory, or NULL */
     struct unused unused;
-    struct flight flight; /* the last rename in the directory */
+    struct flight flight; /* the last rename or synchronous write in the directory */
     /* With range.traps_users: a process is about to become this user. Locked. */
     void (*on_user)(void *context, uid_t user);
     void (*on_group)(void *context, gid_t group); /* or to join this group */
     void *context;
-    bool has_warned_of_sync_flag;
+    atomic_bool has_synced_stderr; /* some process's has had O_SYNC or O_DSYNC */
     atomic_bool has_warned_of_signals, has_warned_of_landlock;
 };
 
@@ -36,7 +36,7 @@ struct intercept {
 void intercept_handle(void *intercept, struct trap *trap);
 
 /* The lock for the group and the barrier, except their paths. It also waits for the end of
- * the program's last rename, so its holder never sees a part of one. */
+ * the flight, so its holder never sees a part of it. */
 void intercept_acquire(struct intercept *in);
 void intercept_release(struct intercept *in);
 

@@ -62,4 +62,18 @@ int intercept_tree_sync(struct intercept *in, const struct trap *trap);
 bool intercept_tree_may_be_database(const struct place *place, int log_flags);
 bool intercept_tree_contains(const struct intercept *in, const struct place *place);
 
+/* Must each write to the node with these open flags be a barrier? */
+bool intercept_synced_applies(const struct intercept *in, const struct tree_node *node,
+                              int flags);
+/* O_DSYNC if the call itself requests that. It is then trapped on any descriptor. */
+int intercept_synced_flag(const struct trap *trap);
+/* Is the call trapped only in case standard error has O_SYNC, which it has not? No lock. */
+bool intercept_synced_skips(const struct intercept *in, const struct trap *trap);
+/* The position and the flags are the descriptor's. */
+int intercept_synced_write(struct intercept *in, const struct trap *trap,
+                           struct tree_node *node, int64_t position, int flags);
+/* A duplicate with O_SYNC must be trapped too. Other writes are found like outside ones. */
+int intercept_synced_duplicate(struct intercept *in, const struct trap *trap,
+                               struct tree_node *node);
+
 #endif

@@ -7,20 +7,16 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include "clients/run/pages/commit/outside.h"
 #include "clients/run/pages/commit/rules.h"
-#include "clients/run/pages/hook/proxy_write.h"
 #include "clients/run/pages/intercept/intercept_calls.h"
 #include "clients/run/pages/tree/calls.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/mappings.h"
-
-static const char WITHOUT_GETFD[] =
-    "without pidfd_getfd(); give the container CAP_SYS_PTRACE";
 
 /* It needs no lock, so calls on other files never wait for a commit. */
 bool intercept_tree_contains(const struct intercept *in, const struct place *place)
@@ -111,27 +107,6 @@ static bool intercept_may_be_linked(const struct trap *trap, const struct place 
            S_ISREG(place->info.st_mode) && place->info.st_nlink > !place->is_nameless;
 }
 
-/* Must each write with these flags be a barrier? A tracker finds a database's commits itself. */
-static bool intercept_syncs_writes(const struct intercept *in,
-                                   const struct tree_node *node, int flags)
-{
-    return flags & O_DSYNC && flags & O_ACCMODE && !node->is_excluded &&
-           !databases_tracked(in->barrier, node);
-}
-
-static int intercept_warn_of_sync_flag(struct intercept *in, const struct tree_node *node,
-                                       const char *cause)
-{
-    char path[PATH_MAX];
-
-    if (!in->has_warned_of_sync_flag)
-        report("warning: the program opens %s with O_SYNC or O_DSYNC, but such writes do "
-               "not wait for the cluster %s",
-               tree_absolute(in->barrier->tree, node, path), cause);
-    in->has_warned_of_sync_flag = true;
-    return CONTINUE;
-}
-
 static int intercept_open(struct intercept *in, const struct trap *trap,
                           const struct place *place, struct tree_node *node)
 {
@@ -146,9 +121,7 @@ static int intercept_open(struct intercept *in, const struct trap *trap,
 
     if (verdict != VERDICT_PASS) return intercept_conclude(in, node, verdict, &why);
     if (lease_is_lost(in->lease)) return NO_RESPONSE;
-    if (role == ROLE_PLAIN && !intercept_syncs_writes(in, node, flags)) return CONTINUE;
-    if (role == ROLE_PLAIN && !filter_holds_calls())
-        return intercept_warn_of_sync_flag(in, node, "before Linux 5.19");
+    if (role == ROLE_PLAIN && !intercept_synced_applies(in, node, flags)) return CONTINUE;
     /* A lock file may be opened like a new database, but SQLite adds O_NOFOLLOW. */
     if (role == ROLE_LOG || (role != ROLE_PLAIN && flags & O_NOFOLLOW) ||
         (node->entry && node->entry->data.type == ENTRY_DATABASE))
@@ -211,11 +184,13 @@ static int intercept_linked(struct intercept *in, const struct trap *trap,
                             const struct place *place)
 {
     struct tree_node *node = tree_find_inode(in->barrier->tree, &place->info);
+    const int flags = trap->type == TRAP_OPEN ? trap->flags : O_WRONLY;
 
-    if (node)
-        calls_add_linked_writer(in->barrier, node,
-                                trap->type == TRAP_OPEN ? trap->flags : O_WRONLY);
-    return UNRELATED;
+    if (!node) return UNRELATED;
+    calls_add_linked_writer(in->barrier, node, flags);
+    return intercept_synced_applies(in, node, flags) && !place->is_nameless
+               ? intercept_give(in, trap, place, NULL, false)
+               : UNRELATED;
 }
 
 static int intercept_locked_at(struct intercept *in, const struct trap *trap,
@@ -314,34 +289,11 @@ static void intercept_check_appending(struct intercept *in, const struct trap *t
         calls_add_writer(in->barrier, node, flags);
 }
 
-/* As on a disk, a write whose sync fails has still changed the file. */
-static int intercept_write_through(struct intercept *in, const struct trap *trap,
-                                   struct tree_node *node, int flags)
-{
-    struct why why;
-    const int fd = proxy_write_open(trap, flags);
-
-    if (fd < 0) return intercept_warn_of_sync_flag(in, node, WITHOUT_GETFD);
-    const ssize_t len = proxy_write(trap, fd);
-
-    if (len < 0) return trap_is_waiting(trap) ? errno : NO_RESPONSE;
-    calls_enter(in->barrier);
-    intercept_check_appending(in, trap, node);
-    const int response = intercept_conclude(
-        in, node, connections_sync(in->barrier, node, false, &why), &why);
-
-    if (response != CONTINUE && response != RETURN_ZERO) return response;
-    trap_return_value(trap, (int)len);
-    return NO_RESPONSE;
-}
-
 static int intercept_write(struct intercept *in, const struct trap *trap,
                            struct tree_node *node)
 {
     int64_t position;
     int flags;
-    /* With these flags, a write is trapped on any descriptor. */
-    const int sync = trap->flags & (RWF_SYNC | RWF_DSYNC) ? O_DSYNC : 0;
     const bool is_observed = fd_range_contains(in->range, trap->fd);
 
     if (is_observed && databases_tracked(in->barrier, node) &&
@@ -352,61 +304,25 @@ static int intercept_write(struct intercept *in, const struct trap *trap,
                              ? intercept_observe(in, trap, node)
                              : CONTINUE;
 
-    return response == CONTINUE && intercept_syncs_writes(in, node, flags | sync) &&
-                   filter_holds_calls()
-               ? intercept_write_through(in, trap, node, flags)
-               : response;
+    if (response != CONTINUE ||
+        !intercept_synced_applies(in, node, flags | intercept_synced_flag(trap)))
+        return response;
+    intercept_check_appending(in, trap, node);
+    return intercept_synced_write(in, trap, node, position, flags);
 }
 
-/* The number that a duplicate must have, or -1. After close(1), dup() must return 1. */
-static int intercept_required_number(const struct intercept *in, const struct trap *trap)
+/* The data of a copy in the kernel cannot be published first. After EINVAL, programs write it. */
+static int intercept_bypass(struct intercept *in, const struct trap *trap,
+                            struct tree_node *node)
 {
-    char link[TRAP_LINK_MAX];
-    struct trap stream = *trap;
-    struct stat info;
-
-    if (trap->new_fd >= 0) return trap->new_fd;
-    for (stream.fd = trap->lowest_fd; stream.fd <= STDERR_FILENO; stream.fd++) {
-        trap_fd_link(&stream, link);
-        if (lstat(link, &info)) return stream.fd;
-    }
-    return trap->lowest_fd > in->range.low ? trap->lowest_fd : -1;
-}
-
-/* A duplicate with O_SYNC must be trapped too. Other writes are found like outside ones. */
-static int intercept_duplicate(struct intercept *in, const struct trap *trap,
-                               struct tree_node *node)
-{
-    char path[PATH_MAX];
     int64_t position;
     int flags;
 
-    if (!node->file || !node->file->syncs_writes || trap->lowest_fd < 0 ||
-        !filter_holds_calls())
-        return CONTINUE;
     if (!trap_read_fd_state(trap, &position, &flags)) return intercept_unreadable(trap);
-    if (!intercept_syncs_writes(in, node, flags)) return CONTINUE;
-    const int number = intercept_required_number(in, trap);
-
-    if (fd_range_contains(in->range, number)) return CONTINUE;
-    /* Programs redirect their crash reports so, and must still start. */
-    if (number == STDERR_FILENO)
-        return intercept_warn_of_sync_flag(in, node, "through standard error");
-    if (number >= 0) {
-        report_warning(
-            "refused to make %s descriptor %d: it has O_SYNC or O_DSYNC, and writes "
-            "through that number cannot wait for the cluster; use fsync instead, as "
-            "with dd conv=fsync, or --exclude the file",
-            tree_absolute(in->barrier->tree, node, path), number);
-        return EPERM;
-    }
-    const int fd = proxy_write_borrow(trap);
-
-    if (fd < 0) return intercept_warn_of_sync_flag(in, node, WITHOUT_GETFD);
-    const bool is_sent = fd_range_return(in->range, trap, fd, false);
-
-    close(fd);
-    return is_sent ? NO_RESPONSE : EMFILE;
+    if (trap->number != SYS_mmap && intercept_synced_applies(in, node, flags))
+        return EINVAL;
+    calls_add_writer(in->barrier, node, O_RDWR);
+    return CONTINUE;
 }
 
 static int intercept_locked_descriptor(struct intercept *in, const struct trap *trap,
@@ -414,11 +330,8 @@ static int intercept_locked_descriptor(struct intercept *in, const struct trap *
 {
     char path[PATH_MAX];
 
-    if (trap->type == TRAP_DUPLICATE) return intercept_duplicate(in, trap, node);
-    if (trap->type == TRAP_BYPASS) {
-        calls_add_writer(in->barrier, node, O_RDWR);
-        return CONTINUE;
-    }
+    if (trap->type == TRAP_DUPLICATE) return intercept_synced_duplicate(in, trap, node);
+    if (trap->type == TRAP_BYPASS) return intercept_bypass(in, trap, node);
     if (trap->fd % 2 && fd_range_contains(in->range, trap->fd) && !node->is_excluded &&
         connections_kind(in->barrier, node) == FILE_DB && !node->is_reported) {
         node->is_reported = true;

@@ -69,6 +69,12 @@ struct barrier {
         struct tree_node *nodes[2];
         bool is_running, moves_root;
     } rename;
+    /* From calls_begin_write() until calls_end_write(). */
+    struct {
+        struct tree_node *node;
+        struct page_patch *patch; /* only during its own barrier */
+        bool appends;
+    } write;
     /* Changes that were published while the program had reached no barrier. */
     struct {
         uint64_t since_ms;

@@ -144,6 +144,23 @@ enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why 
     return verdict;
 }
 
+enum verdict calls_begin_write(struct barrier *b, struct tree_node *node,
+                               struct page_patch *patch, bool appends, struct why *why)
+{
+    b->write.node = node;
+    b->write.patch = patch;
+    b->write.appends = appends;
+    const enum verdict verdict = connections_sync(b, node, false, why);
+
+    b->write.patch = NULL;
+    return verdict;
+}
+
+void calls_end_write(struct barrier *b, bool has_written)
+{
+    if (!has_written) barrier_include(b, b->write.node);
+}
+
 void calls_begin_rename(struct barrier *b, struct tree_node *const nodes[2],
                         bool moves_root)
 {

@@ -39,6 +39,13 @@ enum verdict calls_allocate(struct barrier *b, struct tree_node *node, int mode,
 bool calls_removal_needs_result(const struct tree_node *node);
 enum verdict calls_unlink(struct barrier *b, struct tree_node *node, struct why *why);
 
+/* A synchronous write: publishes the file as it will be. If the write appends, this sets the
+ * patch's offset. Unless it fails, nothing else may use the barrier until the kernel has ended the
+ * call, and the second function knows whether the file has the patch. */
+enum verdict calls_begin_write(struct barrier *b, struct tree_node *node,
+                               struct page_patch *patch, bool appends, struct why *why);
+void calls_end_write(struct barrier *b, bool has_written);
+
 /* The nodes are the source and the target. Either may be NULL. Nothing else may use the barrier
  * until the kernel has ended the call, and the second function has its result. */
 void calls_begin_rename(struct barrier *b, struct tree_node *const nodes[2],

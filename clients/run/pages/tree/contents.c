@@ -116,24 +116,54 @@ static bool contents_takes_a_step(const struct barrier *b, const struct entry *e
                                    (entry ? entry->data.size : 0) + b->options.step_bytes;
 }
 
+/* The write that the program is about to make, if it concerns this file of that size. */
+static struct page_patch contents_patch(const struct barrier *b,
+                                        const struct tree_node *node, uint64_t bytes)
+{
+    if (!b->write.patch || b->write.node->file != node->file)
+        return (struct page_patch){0};
+    struct page_patch patch = *b->write.patch;
+
+    if (b->write.appends) patch.offset = bytes;
+    return patch;
+}
+
+uint64_t contents_size(const struct barrier *b, const struct tree_node *node,
+                       uint64_t bytes)
+{
+    const struct page_patch patch = contents_patch(b, node, bytes);
+
+    return MAX(bytes, patch.offset + patch.len);
+}
+
 static enum err contents_read(struct barrier *b, struct entry *entry,
                               const struct stat *info, struct contents_plan *plan,
                               struct why *why)
 {
-    uint64_t bytes = (uint64_t)info->st_size;
+    const struct page_patch patch =
+        contents_patch(b, entry->node, (uint64_t)info->st_size);
+    uint64_t bytes = contents_size(b, entry->node, (uint64_t)info->st_size);
     const uint32_t page_size = databases_page_size(entry, plan->fd, bytes);
     const uint32_t block = page_size ? page_size : ENTRY_BLOCK_BYTES;
     const bool is_plain = !page_size && entry->data.type == ENTRY_FILE;
-    const uint64_t from = is_plain ? MIN(plan->from, contents_base(entry, info)) : 0;
+    uint64_t from = is_plain ? MIN(plan->from, contents_base(entry, info)) : 0;
 
+    if (patch.len) {
+        from = MIN(from, patch.offset);
+        b->write.patch->offset = patch.offset;
+    }
     if (plan->has_writer && !page_size && contents_takes_a_step(b, entry, info)) {
         bytes = entry->data.size + b->options.step_bytes;
         plan->is_partial = b->is_catching_up = true;
     }
     if (bytes / block >= UINT32_MAX - 1) return why_set(why, ERR_IO, "it is too large");
-    const struct page_view view = {
-        block, (uint32_t)((bytes + block - 1) / block), plan->fd, .end = bytes,
-        .may_have_holes = bytes - from > b->options.small_bytes};
+    const struct page_view view = {block,
+                                   (uint32_t)((bytes + block - 1) / block),
+                                   plan->fd,
+                                   .end = bytes,
+                                   .may_have_holes =
+                                       bytes - from > b->options.small_bytes,
+                                   .patch = patch};
 
     names_note(&b->undo, entry, entry->data);
     if (contents_compare(b, entry, &view, from, plan, why)) return why->code;

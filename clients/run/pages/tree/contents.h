@@ -8,6 +8,9 @@
 
 #include "clients/run/pages/tree/barrier.h"
 
+/* The size that this barrier gives a file that has `bytes`: it includes the program's write. */
+uint64_t contents_size(const struct barrier *b, const struct tree_node *node,
+                       uint64_t bytes);
 /* Is it known to be what its entry has? */
 bool contents_is_current(struct barrier *b, struct tree_node *node,
                          const struct stat *info);

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "clients/run/pages/tree/contents.h"
 #include "clients/run/pages/tree/databases.h"
 #include "clients/run/pages/tree/names.h"
 #include "core/base/text.h"
@@ -75,7 +76,7 @@ static struct quota_sum quota_project(struct barrier *b, bool exact)
         if (!S_ISREG(node->type) || names_ignores(b, node) || databases_wake(b, node) ||
             !tree_stat(b->tree, node, &info))
             continue;
-        uint64_t bytes = (uint64_t)info.st_size;
+        uint64_t bytes = contents_size(b, node, (uint64_t)info.st_size);
 
         sum.due_bytes += bytes;
         if (exact) bytes = quota_examine(b, node, bytes);
