@@ -48,6 +48,25 @@ static bool settings_is_on(const char *value)
            !sqlite3_stricmp(value, "yes") || !sqlite3_stricmp(value, "true");
 }
 
+static bool settings_protects_data(const struct db_setting *s)
+{
+    if (strcmp(s->pragma->name, SECURE_DELETE) == 0) return strcmp(s->value, "0") != 0;
+    return strcmp(s->pragma->name, "foreign_keys") == 0 && settings_is_on(s->value);
+}
+
+void db_settings_after_load(struct db *d)
+{
+    struct db_settings *s = &d->settings;
+    size_t kept = 0;
+
+    pthread_mutex_lock(&s->lock);
+    for (size_t i = 0; d->ctx.rules >= DB_RULES_LOAD_KEEPS_PROTECTION && i < s->n; i++)
+        if (settings_protects_data(&s->set[i])) s->set[kept++] = s->set[i];
+    s->n = kept;
+    pthread_mutex_unlock(&s->lock);
+    atomic_fetch_add(&d->replaced, 1);
+}
+
 bool db_setting_is_on(struct db *d, const char *name, bool if_unset)
 {
     struct db_settings *s = &d->settings;
