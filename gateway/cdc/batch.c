@@ -78,7 +78,10 @@ enum err batch_add(struct batch *b, const struct feed_record *r, struct why *why
     arena_init(&a, 0);
     enum err e = subscription_unpack(&c, &a, r, why);
     if (!e) e = batch_wants(&wanted, b, c, why);
-    if (!e && wanted) {
+    if (!e && !wanted && c->op == RQLITE__CHANGE__OP__LOAD) {
+        batch_close(b); /* rqlite's format has no such event, and its rows are missing */
+        batch_add_gap(b, r->index, r->index, r->time_ms);
+    } else if (!e && wanted) {
         if (!b->open.index) batch_open(b, r->index, r->time_ms);
         b->open.index = r->index;
         b->open.commit = r->commit;

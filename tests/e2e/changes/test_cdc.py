@@ -146,8 +146,9 @@ def test_each_commit_is_a_group_and_nothing_undone_is_sent(node, directory, endp
     assert node.post("/db/load", "INSERT INTO t VALUES(8);").status == 200
     groups = endpoint.wait_index(write(node, "INSERT INTO t VALUES(9)"))
     assert [(g.get("position"), [e["new_row_id"] for e in g["events"]]) for g in groups] == [
-        (None, [1]), (1, [2]), (2, [3]), (3, [4, 5]), (4, [6]), (None, [9])]
-    assert len({g["index"] for g in groups}) == 2 and groups[0]["events"] == [{"op": "INSERT", "table": "t", "new_row_id": 1}]
+        (None, [1]), (1, [2]), (2, [3]), (3, [4, 5]), (4, [6]), (2**31 - 1, []), (None, [9])]
+    assert groups[5]["gap"] == {"from": groups[5]["index"], "to": groups[5]["index"]}, "the load's rows are not sent"
+    assert len({g["index"] for g in groups}) == 3 and groups[0]["events"] == [{"op": "INSERT", "table": "t", "new_row_id": 1}]
     assert max(len(json.loads(b)["payload"]) for b in endpoint.bodies) == 2
 
 
