@@ -121,6 +121,14 @@ class PropertiesIT extends SingleNode {
   }
 
   @Test
+  void secureDeleteReachesTheCluster() throws Exception {
+    try (Connection connected = node.connectWith("secure_delete=true")) {
+      assertEquals(null, connected.getWarnings());
+    }
+    assertEquals(1, scalar(db, "PRAGMA secure_delete"));
+  }
+
+  @Test
   void loginTimeoutLimitsOnlyTheInitialPragmas() throws Exception {
     var source = new RqlitedDataSource(Node.url(node) + "?user_version=7");
     source.setLoginTimeout(1);

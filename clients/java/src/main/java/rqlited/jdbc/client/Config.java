@@ -134,8 +134,10 @@ public final class Config {
     for (Option option : List.of(Option.USER_VERSION, Option.APPLICATION_ID)) {
       initialPragmas.computeIfAbsent(option, this::integer);
     }
-    if (ForeignProperties.isTrue(get(Option.DEFER_FOREIGN_KEYS))) {
-      initialPragmas.put(Option.DEFER_FOREIGN_KEYS, 1);
+    for (Option option : List.of(Option.DEFER_FOREIGN_KEYS, Option.SECURE_DELETE)) {
+      if (ForeignProperties.isTrue(get(option))) {
+        initialPragmas.put(option, 1);
+      }
     }
   }
 

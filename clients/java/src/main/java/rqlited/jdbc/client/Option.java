@@ -40,6 +40,7 @@ public enum Option {
   USER_VERSION(""),
   APPLICATION_ID(""),
   DEFER_FOREIGN_KEYS(""),
+  SECURE_DELETE(""),
   LIMIT_LIKE_PATTERN_LENGTH(""),
   LIMIT_TRIGGER_DEPTH("");
 
