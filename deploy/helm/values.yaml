@@ -7,8 +7,7 @@ clusterDomain: cluster.local
 
 image:
   repository: rqlited # build it, and push it to a registry of yours
-  # Set this to the version that you pushed.  With latest and IfNotPresent, a chart upgrade keeps the old server.
-  tag: latest # as `make image` tags it; quote a tag that looks like a number
+  tag: "" # default: the chart's appVersion. Quote a tag that looks like a number
   pullPolicy: IfNotPresent
   pullSecrets: []
 

@@ -75,7 +75,7 @@ spec:
       {{- end }}
       containers:
         - name: rqlite
-          image: {{ printf "%s:%s" $.Values.image.repository (toString ($.Values.image.tag | default "latest")) | quote }}
+          image: {{ printf "%s:%s" $.Values.image.repository (toString ($.Values.image.tag | default $.Chart.AppVersion)) | quote }}
           {{- with $.Values.image.pullPolicy }}
           imagePullPolicy: {{ . }}
           {{- end }}

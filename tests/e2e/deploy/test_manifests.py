@@ -11,6 +11,7 @@ import pytest
 import manifests
 from conftest import run
 from manifests import admits, named, of_kind, selects
+from test_version import VERSION
 
 VARIANTS = {"base": manifests.base,
             **{name: lambda name=name: manifests.kustomized("overlays/" + name) for name in manifests.OVERLAYS},
@@ -112,9 +113,9 @@ def test_the_chart_lets_everybody_probe_beside_what_he_may_do():
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("args", [[], ["--set", "image.tag=null"]], ids=["default", "null"])
-def test_the_chart_defaults_to_the_image_that_make_builds(args):
+def test_the_chart_defaults_to_the_image_of_its_version(args):
     voters, = of_kind(manifests.chart(*args), "StatefulSet")
-    assert voters["spec"]["template"]["spec"]["containers"][0]["image"] == "rqlited:latest"
+    assert voters["spec"]["template"]["spec"]["containers"][0]["image"] == "rqlited:" + VERSION
 
 
 @pytest.mark.exhaustive
