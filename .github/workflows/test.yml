@@ -31,11 +31,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, make test-release]
+        command: [.ci/run, make test-release PARTS="seeds asan tsan", make test-soak]
+        image: ["debian:13"]
+        include:
+          - command: make test-release PARTS="sqlite archives pgo"
+            image: debian:12 # the archives need its glibc
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: debian:13
+      image: ${{ matrix.image }}
       options: --init --privileged # tests create namespaces and mount loop devices
     steps:
       - run: apt-get update && apt-get install -y make curl sqlite3 git ca-certificates

@@ -15,7 +15,7 @@ test-clients: ## install dependencies, build, test the drivers and third-party c
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST)
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
-	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e
+	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e $(abspath $(CLIENT_TESTS))
 
 # The .pth file makes the checkout's Python client importable.
 build/clients/installed: tests/clients/requirements.txt

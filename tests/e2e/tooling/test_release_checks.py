@@ -2,15 +2,18 @@
 import os
 import shutil
 import subprocess
+import sys
 
 import pytest
-from tiers import TESTS
+from tiers import TESTS, nested_environment
 
 pytestmark = pytest.mark.exhaustive
 
 MAKEFILE = """
 test-dist: ; @test -z "$$BROKEN"
-all unit-build build/release/tests/sim/sim deps-pgo deps-packaging test-sqlite test-pgo-golden test-clients test-released-clients: ; @true
+test-clients: ; @echo "$(CLIENT_TESTS)" >>build/files
+all unit-build build/release/tests/sim/sim build/release/tests/sim/sim-mutants asan tsan: ; @true
+deps-pgo deps-packaging test-sqlite test-pgo-golden test-released-clients: ; @true
 """
 
 
@@ -23,8 +26,9 @@ class Project:
         lib = self.root / "tests/lib"
         lib.mkdir(parents=True)
         shutil.copy(TESTS / "lib/run-release", lib)
-        for runner in ("run-unit", "run-e2e", "run-sim"):
+        for runner in ("run-unit", "run-sim"):
             (lib / runner).touch()
+        (lib / "run-e2e").write_text('echo "${@#$PWD/}" >>build/files')
         (self.root / "Makefile").write_text(MAKEFILE)
         (self.root / ".gitignore").write_text("build\n")
         self.commit()
@@ -43,12 +47,13 @@ class Project:
         return {part for part in rows if f"=== {part}\n" in progress}, rows
 
 
+@pytest.mark.soak
 def test_a_second_run_repeats_only_what_has_not_passed(tmp_path):
     project = Project(tmp_path)
     ran, rows = project.run(status=1, BROKEN="1")
-    assert {"sqlite", "archives", "soak-e2e"} < ran and rows["archives"] == "failed" and rows["pgo"].startswith("passed")
+    assert {"sqlite-json", "archives", "seeds", "asan-e2e", "tsan-unit", "soak-e2e"} < ran and rows["archives"] == "failed" and rows["pgo"].startswith("passed")
     ran, rows = project.run()
-    assert ran - {"soak-deploy"} == {"archives"} and rows["archives"].startswith("passed")
+    assert ran - {"soak-deploy", "soak-image"} == {"archives"} and rows["archives"].startswith("passed")
     project.commit()
     ran, rows = project.run("status")
     assert not ran and rows["archives"].startswith("not run last passed on")
@@ -64,3 +69,33 @@ def test_a_filtered_run_and_a_changed_tree_are_not_recorded(tmp_path):
 
 def test_an_unknown_part_runs_nothing(tmp_path):
     assert Project(tmp_path).run("pgo", "archvies", status=2) == (set(), {})
+
+
+def test_the_status_flags_a_part_that_took_over_30_minutes(tmp_path):
+    project = Project(tmp_path)
+    project.run("pgo")
+    with open(tmp_path / "cache/release-checks.txt", "a") as record:
+        record.write("0123456789 seeds passed 2027-01-01 1860\n")
+    rows = project.run("status")[1]
+    assert "in 31.0 min: OVER 30 MINUTES" in rows["seeds"] and rows["pgo"].endswith(" min")
+
+
+@pytest.mark.soak
+def test_the_soak_parts_cover_every_file(tmp_path):
+    project = Project(tmp_path)
+    files = {path.relative_to(TESTS.parent) for pattern in ("e2e/*/test_*.py", "clients/test_*.py") for path in TESTS.glob(pattern)}
+    for file in files:
+        (project.root / file).parent.mkdir(parents=True, exist_ok=True)
+        (project.root / file).touch()
+    project.run("soak")
+    assert set((project.root / "build/files").read_text().split()) == set(map(str, files))
+
+
+def test_shards_and_their_processes_run_each_case_once(tmp_path):
+    file = tmp_path / "test_django_suite.py"
+    file.write_text("import pytest\n@pytest.mark.parametrize('n', range(8))\ndef test(n): print(n, file=open('ran', 'a'))")
+    for shard, total in (("1/2", 4), ("2/2", 8)):
+        subprocess.run([sys.executable, TESTS / "lib/pytest_files.py", "3", tmp_path, file], check=True,
+                       env=nested_environment(TIER="soak", SHARD=shard, T="", PYTEST_DISABLE_PLUGIN_AUTOLOAD="1"))
+        ran = (tmp_path / "ran").read_text().split()
+        assert len(ran) == len(set(ran)) == total
