@@ -355,7 +355,7 @@ static void live_submit(struct live_run *run, struct live_query *q)
     run->call.request = m;
     run->call.arena = &run->arena;
     c->kind = REQUEST_QUERY;
-    c->grants = q->key.grants;
+    request_set_grants(c, q->key.grants);
     c->job.who = (uintptr_t)q->live; /* all live queries take their turns as one user */
     c->sink = &run->sink.sink;
     c->done = live_on_done;

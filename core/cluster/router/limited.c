@@ -23,6 +23,12 @@ static bool limited_append(struct request_execute *c)
     return true;
 }
 
+bool limited_has_sql(const struct request *q)
+{
+    if (!request_kinds[q->kind].reads) return q->kind == REQUEST_EXECUTE;
+    return LIST_ITEM(q, const struct request_query, base)->request->n_statements > 0;
+}
+
 bool limited_begin(struct request *q)
 {
     if (request_kinds[q->kind].reads)

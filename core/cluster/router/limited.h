@@ -10,6 +10,9 @@
 
 #include "core/fsm/request/request.h"
 
+/* Would grants limit it? A heartbeat or a probe of the log index has no statement. */
+bool limited_has_sql(const struct request *q);
+
 /* For a request with grants. False: it must fail, and q->why says why. */
 MUST_USE bool limited_begin(struct request *q);
 /* Gives the caller its own message back, also after a failure. */

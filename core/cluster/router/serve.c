@@ -797,7 +797,7 @@ static void serve(struct net_call *c, enum request_kind kind, uint32_t granted)
         return;
     }
     w->granted = granted;
-    w->u.base.grants = net_call_meta(c)->grants;
+    request_set_grants(&w->u.base, net_call_meta(c)->grants);
     w->is_run = net_call_is(c, &net_service_database, NET_DATABASE_RUN);
     if (!serve_take_message(w, c, &why)) {
         serve_work_abandon(w);

@@ -546,6 +546,7 @@ static inline void submit_to(struct member_node *m, enum request_kind kind,
                              struct asked *a)
 {
     a->u.base.kind = kind;
+    request_set_grants(&a->u.base, NULL);
     router_submit(m->router, &a->u.base);
 }
 

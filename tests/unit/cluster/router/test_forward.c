@@ -234,6 +234,21 @@ static struct asked *as(struct asked *a, const char *user, const char *password)
     return a;
 }
 
+static void sql_without_known_grants_is_refused(void **state)
+{
+    struct nodes *s = guarded();
+    struct asked *a =
+        as(query_asked("SELECT 1", RQLITE__LEVEL__NONE, false), "declan", "d");
+
+    (void)state;
+    a->u.base.kind = REQUEST_QUERY;
+    router_submit(s->n[0].router, &a->u.base);
+    asked_wait(a);
+    assert_int_equal(a->u.base.why.code, ERR_UNAUTHORIZED);
+    asked_free(a);
+    nodes_free(s);
+}
+
 static void the_leader_checks_the_callers_credentials(void **state)
 {
     static const struct {
@@ -745,6 +760,7 @@ int main(void)
         cmocka_unit_test(a_file_that_is_no_database_is_refused),
         cmocka_unit_test(leadership_is_handed_over_through_a_follower),
         cmocka_unit_test(the_leader_checks_the_callers_credentials),
+        cmocka_unit_test(sql_without_known_grants_is_refused),
         cmocka_unit_test(a_write_waits_for_its_password_to_be_hashed),
         cmocka_unit_test(queued_writes_are_forwarded_by_the_nodes_own_authority),
         cmocka_unit_test(without_a_majority_there_is_no_leader),
