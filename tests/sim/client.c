@@ -98,7 +98,7 @@ static void add(uint64_t **to, size_t *n, size_t *cap, uint64_t v)
 
 static bool is_wrong(const struct op *o)
 {
-    return o->kind == OP_ENDLESS || o->kind == OP_HUGE;
+    return o->kind == OP_ENDLESS || o->kind == OP_HUGE || o->kind == OP_FORBIDDEN;
 }
 
 static const char *op_name(const struct op *o)
@@ -453,6 +453,11 @@ static void submit(struct asked *a, struct request *q, enum request_kind kind,
         directly(a->host->node->serve, q);
         return;
     }
+    const struct op *o = op_of(a->w, a->op);
+
+    if (o->kind != OP_SETUP)
+        request_set_grants(q, o->kind == OP_FORBIDDEN ? "query:ops\nexecute:counters"
+                                                      : settings_grants(a->w, o->id));
     q->kind = kind;
     q->done = ended;
     q->retries = a->w->c.defaults ? 0 : (int)sim_below(a->w, 3);
@@ -472,7 +477,7 @@ static void ask_write(struct asked *a, struct op *o)
     if (o->kind == OP_SETUP)
         for (size_t i = 0; i < (a->w->c.foreign_keys ? 5 : 3); i++)
             x.statements[x.n_statements++] = statement(&a->arena, setup_sql[i], 0);
-    else if (is_wrong(o))
+    else if (is_wrong(o) && o->kind != OP_FORBIDDEN)
         add_wrong(a, &x, o);
     else
         add_append(a, &x, o);
@@ -624,6 +629,7 @@ static enum op_kind some_write(struct sim *w)
 {
     if (rand_below(&w->settings, 1000) < w->c.wrong)
         return rand_below(&w->settings, 2) ? OP_ENDLESS : OP_HUGE;
+    if (settings_limit_users(w) && sim_chance(w, 200)) return OP_FORBIDDEN;
     return sim_chance(w, 300) ? OP_COUNT : OP_APPEND;
 }
 

@@ -64,6 +64,18 @@ enum sim_zones settings_zones(const struct sim *w)
     return (enum sim_zones)(SIM_ZONES_NAMED + w->seed / 10 % 3);
 }
 
+bool settings_limit_users(const struct sim *w)
+{
+    return !w->story && !w->plain && w->seed / 2000000 == 2;
+}
+
+const char *settings_grants(const struct sim *w, uint64_t id)
+{
+    static const char *const grants[] = {NULL, "query:*\nexecute:*", "query\nexecute:*"};
+
+    return settings_limit_users(w) ? grants[id % 3] : NULL;
+}
+
 const struct zone *settings_zone(const struct sim *w, unsigned host)
 {
     static const struct zone zones[] = {{11, {ZONE_FORMAT, 'Z', 0, 0, 0, 0, 0, 1}},

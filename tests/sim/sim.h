@@ -265,7 +265,8 @@ enum op_kind {
     OP_COUNT,
     OP_READ,
     OP_ENDLESS, /* a write that would never end, as the next one of too much */
-    OP_HUGE
+    OP_HUGE,
+    OP_FORBIDDEN /* of a user who may not write that table */
 };
 enum op_state {
     OP_OPEN,
@@ -535,6 +536,9 @@ enum sim_zones {
     SIM_ZONES_MIXED  /* hosts in two zones and in UTC, without the flag */
 };
 enum sim_zones settings_zones(const struct sim *w);
+bool settings_limit_users(const struct sim *w);
+/* Of the operation or transaction with this ID. They permit all that it does. */
+const char *settings_grants(const struct sim *w, uint64_t id);
 const struct zone *settings_zone(const struct sim *w, unsigned host);
 void settings_chaos(struct sim *w);
 void settings_calm(struct sim *w); /* all have the same again */

@@ -327,6 +327,7 @@ static void submit(struct host *h, struct tx *t, enum step step)
     c->q.base.sink = &c->rows.sink;
     c->q.base.done = call_done;
     c->q.base.once = true;
+    request_set_grants(&c->q.base, settings_grants(h->w, t->id));
     c->q.base.retries = (int)below(h->w, 3);
     router_submit(h->router, &c->q.base);
 }
