@@ -1,5 +1,6 @@
 """Nodes whose users are limited to tables, and one function for each route that takes SQL."""
 import base64
+import contextlib
 import json
 import secrets
 import signal
@@ -65,12 +66,17 @@ class User:
     def cursor(self, sql):
         return self.post("/v3/cursor", {"baton": None, **hrana.batch(sql)}).text
 
-    def grpc(self, method, message):
+    @contextlib.contextmanager
+    def grpc_call(self, method, message):
         headers = frames.request("/rqlite.v1.Database/" + method, "POST", ("content-type", "application/grpc"),
                                  ("authorization", self.headers["Authorization"]))
         with frames.Client(self.node.http) as client:
             client.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 1, headers),
                         frames.frame(frames.DATA, frames.END_STREAM, 1, grpc_message(message)))
+            yield client
+
+    def grpc(self, method, message):
+        with self.grpc_call(method, message) as client:
             return client.answer(1).decode("latin-1")
 
     def native(self, method, message):

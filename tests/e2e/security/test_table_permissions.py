@@ -243,6 +243,21 @@ def test_streams_statistics_and_activity_hide_other_tables(cluster, leader, tmp_
             while "last" not in text:
                 text += client.until(peer.MESSAGE)[3].decode("latin-1")
         assert_hides(text, "native")
+        for start_at in peer.field(1, since) + peer.field(4, 1), peer.field(2, 1):
+            with User(node, "root").grpc_call("Changes", start_at) as client:
+                assert client.until(lambda *frame: CANARY.encode() in frame[3])[1]
+            with app.grpc_call("Changes", start_at + peer.field(3, "secret")) as client:
+                assert client.answer(1) == b""
+            marker = f"grpc{node.http}-{len(start_at)}"
+            with app.grpc_call("Changes", start_at) as client:
+                seen, _ = client.until(lambda *frame: b"last" in frame[3])
+                leader.execute(f"INSERT INTO secret(v) VALUES('{CANARY}')", f"INSERT INTO app_t(v) VALUES('{marker}')")
+                live, end = client.until(lambda *frame, marker=marker: marker.encode() in frame[3])
+            assert end and b"secret" not in b"".join(frame[3] for frame in seen + live)
+            assert_hides(repr(seen + live), "grpc")
+        activity = app.grpc("Activity", b"")
+        assert "UPDATE secret" in activity and CANARY in User(node, "root").grpc("Activity", b"")
+        assert_hides(activity, "grpc activity")
         watchers = [Watcher(node, "SELECT * FROM secret", login=name + ":pw") for name in ("root", "app")]
         assert CANARY in str(watchers[0].line()) and "not authorized" in str(watchers[1].line())
         for watcher in watchers:
