@@ -132,6 +132,7 @@ def test_no_client_writes_to_the_old_cluster(brisk, cluster, clients):
     assert recovered.query("SELECT DISTINCT phase FROM t ORDER BY 1") == [["before"], ["images"]]
 
 
+@pytest.mark.soak
 def test_clients_stay_with_a_majority_that_never_failed(brisk, cluster, clients):
     cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
     *majority, stale = cluster.nodes
@@ -158,6 +159,7 @@ def test_clients_stay_with_a_majority_that_never_failed(brisk, cluster, clients)
     clients.all_insert("chosen", stale)
 
 
+@pytest.mark.soak
 def test_clients_stay_with_a_majority_that_the_recovered_node_could_not_reach(brisk, cluster, clients):
     cluster.start(3).leader().write("CREATE TABLE t(client, phase)")
     *majority, stale = cluster.nodes

@@ -87,6 +87,7 @@ def test_python_counters_cross_their_boundaries(node):
     assert node.one("SELECT count(*) FROM t") == 32
 
 
+@pytest.mark.soak
 def test_go_stream_ids_cross_their_boundaries(node):
     output = subprocess.check_output(["go", "test", "-buildvcs=false", "-vet=off", "-count=1", "-v", f"-timeout={PATIENCE}s", "./internal/rpc"],
                                      cwd=Path(ROOT, "clients/go"), env=os.environ | {"NODE": hosts(node.start())}, text=True)

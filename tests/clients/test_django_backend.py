@@ -33,6 +33,7 @@ def production(make_node):
     assert (node.query(TABLES), node.query("SELECT * FROM shop_order"), node.one("PRAGMA application_id")) == ([["shop_order"]], [[7]], 0)
 
 
+@pytest.mark.soak("latest-*", "lts-Europe/London", "lts-UTC")
 @pytest.mark.parametrize("stored_zone", ["UTC", "none", pytest.param("Europe/London", marks=pytest.mark.soak)])
 def test_dates_equal_those_on_a_file(django, node, stored_zone):
     django.run(PROGRAMS / "same_as_file.py", url(node.start()), "dates", STORED_ZONE=stored_zone)
@@ -74,6 +75,7 @@ def test_operations_on_many_rows_equal_those_on_a_file(django, node, rows):
     django.run(PROGRAMS / "real_sizes.py", url(node.start()), str(rows), timeout=20 * PATIENCE)
 
 
+@pytest.mark.soak("latest-*", "lts-wsgi-options2-DatabaseLocked", "lts-asgi-options1-served")
 @pytest.mark.parametrize("interface, options, safe", [
     ("wsgi", {}, "served"), ("asgi", {}, "served"),
     pytest.param("wsgi", {"transaction_mode": "IMMEDIATE"}, "DatabaseLocked", marks=pytest.mark.soak)])
@@ -141,29 +143,34 @@ def test_production_is_refused_at_another_address(django, production):
         assert "the same cluster" in run_tests(django, url(production), f"rqlited://localhost:{production.http}", flag, status=1)
 
 
+@pytest.mark.soak
 def test_empty_production_is_refused_at_another_node(django, cluster):
     cluster.start(2)
     assert "the same cluster" in run_tests(django, url(cluster[1]), url(cluster[2]), "--noinput", status=1)
     assert not cluster[1].query(TABLES)
 
 
+@pytest.mark.soak
 def test_production_is_refused_if_name_does_not_reach_it(django, production, node):
     for name, flag in (unreachable(), "--noinput"), (url(node.start()), "--keepdb"):
         assert "no test run created" in run_tests(django, name, url(production), flag, status=1)
 
 
+@pytest.mark.soak
 def test_unreachable_name_allows_only_an_empty_cluster(django, node):
     assert "\nOK\n" in run_tests(django, unreachable(), url(node.start()), "--keepdb")
     assert "may be the cluster" in run_tests(django, unreachable(), url(node), "--noinput", status=1)
     assert ["shop_order"] in node.query(TABLES)
 
 
+@pytest.mark.soak
 def test_every_host_of_the_test_cluster_is_checked(django, production, node):
     assert "different clusters" in run_tests(django, url(production), url(node.start(), production), "--noinput", status=1)
     assert "is unreachable" in run_tests(django, url(production), f"{url(node)},127.0.0.1:{free_ports(1)[0]}", "--noinput", status=1)
     assert "is not set" in run_tests(django, url(production), None, "--noinput", status=1)
 
 
+@pytest.mark.soak
 def test_cluster_of_another_alias_is_refused(django, production, make_node):
     empty, spare = make_node().start(), make_node().start()
     for taken, reason in (empty, "the same cluster as DATABASES['default']"), (spare, "the tests of 'default' use it"):
@@ -172,6 +179,7 @@ def test_cluster_of_another_alias_is_refused(django, production, make_node):
     assert not empty.query(TABLES)
 
 
+@pytest.mark.soak("*-django", "latest-unittest")
 @pytest.mark.parametrize("runner", [("django", "test", "--noinput", "shop.mistakes.PlainTests", "shop.mistakes.MirrorTests"),
                                     ("unittest", "shop.checks")], ids=lambda runner: runner[0])
 def test_tests_cannot_write_to_an_alias_that_was_not_redirected(django, production, node, runner):
@@ -182,6 +190,7 @@ def test_tests_cannot_write_to_an_alias_that_was_not_redirected(django, producti
     assert "a test tried to write to the cluster of NAME" in output and "FAILED (errors=2)" in output
 
 
+@pytest.mark.soak
 def test_mirror_that_connected_early_reads_the_test_cluster(django, production, node):
     databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}},
                  "replica": {"NAME": url(production), "TEST": {"MIRROR": "default"}}}
@@ -203,6 +212,7 @@ connection.cursor().execute("CREATE TABLE t(v)")
     assert node.query(TABLES) == [["t"]]
 
 
+@pytest.mark.soak
 def test_copy_of_a_test_database_is_refused(django, production, make_node):
     kept, copy = make_node().start(), make_node().start()
     run_tests(django, url(production), url(kept), "--keepdb")
@@ -210,6 +220,8 @@ def test_copy_of_a_test_database_is_refused(django, production, make_node):
     assert "no test run created" in run_tests(django, url(production), url(copy), "--noinput", status=1)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("lts-entry1-leave NAME empty")
 @pytest.mark.parametrize("entry, message", [
     ({"NAME": "db.sqlite3"}, "must be URLs"),
     ({"NAME": "shop", "HOST": "127.0.0.1"}, "leave NAME empty"),
@@ -221,6 +233,7 @@ def test_invalid_settings_are_reported(django, entry, message):
     assert re.search(f"ImproperlyConfigured: .*{message}", output)
 
 
+@pytest.mark.soak
 def test_options_and_credentials_reach_the_connection_and_the_shell(django, node, directory):
     databases = {"default": {"NAME": "rqlited://" + start_secure(node, directory), "USER": "all", "PASSWORD": "p@ss",
                              "OPTIONS": {"init_command": "PRAGMA recursive_triggers = 1; CREATE TABLE t AS SELECT 'stored' AS v;"}}}
@@ -230,6 +243,8 @@ def test_options_and_credentials_reach_the_connection_and_the_shell(django, node
     assert "stored" in manage(django, databases, "dbshell", input="SELECT v FROM t;\n", PATH=f"{BIN}:{os.environ['PATH']}")
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("lts-rqlited://all:p%40ss@{}")
 @pytest.mark.parametrize("form", ["rqlited://all:p%40ss@{}", "rqlited://{}&user=all&password=p%40ss"])
 def test_password_of_a_url_appears_in_no_error(django, node, directory, form):
     name = form.format(start_secure(node, directory))
@@ -276,6 +291,7 @@ except OperationalError as error:
     assert "TransactionConflict INSERT INTO t VALUES ('it''s')" in output and not node.query(TABLES)
 
 
+@pytest.mark.soak
 def test_parallel_tests_are_refused(django, production, node):
     databases = {"default": {"NAME": url(production), "TEST": {"NAME": url(node.start())}}}
     program = "from django.test.utils import setup_databases; setup_databases(0, False, parallel=2)"

@@ -58,6 +58,7 @@ def servers(brisk, cluster, tmp_path):
         yield addresses
 
 
+@pytest.mark.soak
 def test_only_open_transactions_fail_when_the_leader_is_killed(cluster, servers):
     browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
 

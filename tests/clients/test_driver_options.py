@@ -118,6 +118,7 @@ def test_every_option_of_the_table_is_checked():
     assert sorted(TABLE) == sorted([*SENT, *TLS_OPTIONS]) and len(TABLE) == PAGE.count("\n| `")
 
 
+@pytest.mark.soak("jdbc")
 def test_defaults_and_examples_reach_the_node(transact, recorder):
     plain = recorder.observe(transact, "")
     assert recorder.observe(transact, "&".join(f"{name}={default}" for name, (default, _) in TABLE.items() if default)) == plain

@@ -32,6 +32,7 @@ def connect(request, tmp_path):
     return start
 
 
+@pytest.mark.soak("*-upload", "python-download", "go-download")
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_a_transfer_keeps_the_lease(connect, net, net_cluster, transfer):
     leader, far = net_cluster.add(*IDLE, *PATIENT), net.host()
@@ -41,6 +42,7 @@ def test_a_transfer_keeps_the_lease(connect, net, net_cluster, transfer):
         check_keeps_lease(leader, run, transfer)
 
 
+@pytest.mark.soak("forwarding", "python")
 def test_an_upload_behind_a_long_queue_is_sent_once(connect, net, net_cluster):
     """The queue takes longer to drain than the clients wait for a ping."""
     node, far = net_cluster.add(), net.host()
@@ -60,6 +62,7 @@ def test_connections_have_keepalive(connect, net, net_cluster):
         wait_keepalive(far, node.machine)
 
 
+@pytest.mark.soak("forwarding", "go")
 def test_a_result_that_is_being_read_may_have_2_mb_in_flight(connect, net, net_cluster):
     node, far = net_cluster.add(), net.host()
     net.shape(rtt_ms=200)

@@ -4,6 +4,7 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import pytest
 import toolbox
 from conftest import PATIENCE, ROOT
 
@@ -18,6 +19,7 @@ def run(directory, *command):
     return done.stdout
 
 
+@pytest.mark.soak
 def test_the_python_client_runs_sql_with_parameters(node, tmp_path):
     python = toolbox.python_with("openapi-python-client", "openapi-python-client==0.29.1")
     (tmp_path / "config.json").write_text('{"post_hooks": []}')  # no formatter
@@ -27,6 +29,7 @@ def test_the_python_client_runs_sql_with_parameters(node, tmp_path):
     assert json.loads(run(tmp_path, python, "client.py", f"http://{node.host}:{node.start().http}")) == ROWS
 
 
+@pytest.mark.soak
 def test_the_typescript_client_runs_sql_with_parameters(node, tmp_path):
     for name in "package.json", "client.ts":
         shutil.copy(SOURCES / name, tmp_path)

@@ -50,6 +50,7 @@ def test_mock_server(module, name):
     run(module, name, "")
 
 
+@pytest.mark.soak("TestEightGormWriters", "TestGoose")
 @pytest.mark.parametrize("name", names_in("libraries_test.go"))
 def test_three_nodes(module, cluster, name):
     run(module, name, hosts(*reversed(cluster.start().nodes)))
@@ -100,6 +101,7 @@ def test_chinook_example(node):
     assert go(DRIVER, "run", "./examples/chinook", "rqlited://" + load_chinook(node.start())) == CHINOOK_OUTPUT
 
 
+@pytest.mark.soak
 def test_fresh_stubs_work_on_a_follower_and_match_the_drivers(cluster, tmp_path):
     plugins = Path(ROOT, "build/stub-generators/bin")
     for plugin in re.findall(r"go install (\S+)", Path(ROOT, "clients/generate-stubs").read_text()):

@@ -74,12 +74,14 @@ def test_go_client_keeps_foreign_keys_for_a_pooled_connection(follower):
         run(program, "DROP TABLE IF EXISTS p", "DROP TABLE c")
 
 
+@pytest.mark.soak("drizzle.js")
 @pytest.mark.parametrize("script", ["drizzle.js", "kysely.js"])
 def test_query_builder(js, cluster, items, script):
     run("node", script)
     assert_only_the_committed_row(cluster)
 
 
+@pytest.mark.soak
 def test_prisma(js, cluster, items, monkeypatch):
     # The client needs no engine. These keep the CLI from downloading one and from checking for updates.
     monkeypatch.setenv("PRISMA_SCHEMA_ENGINE_BINARY", shutil.which("false"))
@@ -97,6 +99,7 @@ def test_knex_with_the_override_of_the_manual(follower, tmp_path):
     assert follower.one("SELECT count(*) FROM t") == 2
 
 
+@pytest.mark.soak
 def test_drizzle_guide_and_migrations(js, follower):
     guide = Path(ROOT, "clients/examples/drizzle.md").read_text(encoding="utf-8")
     for name, source in re.findall(r"```js\n// (\S+)\n(.*?)```", guide, re.DOTALL):

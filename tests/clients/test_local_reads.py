@@ -79,6 +79,7 @@ def replica_and_leader(cluster, *flags):
     return cluster.add("-raft-non-voter", *flags), leader
 
 
+@pytest.mark.soak("asyncio", "python", "go")
 def test_only_reads_that_need_no_leader_go_to_the_first_node(cluster, connect):
     first, leader = nodes = replica_and_leader(cluster)
     run = connect(nodes)
@@ -97,6 +98,7 @@ def test_only_reads_that_need_no_leader_go_to_the_first_node(cluster, connect):
         assert receivers(nodes, connect(nodes, options), "SELECT 1") == [expected], options
 
 
+@pytest.mark.soak("sqlalchemy", "asyncio", "go")
 def test_first_node_with_a_read_lease_serves_fresh_reads_itself(cluster, connect):
     first, _ = nodes = replica_and_leader(cluster, "-read-lease=5s")
     run = connect(nodes)
@@ -113,6 +115,7 @@ def test_first_node_with_a_read_lease_serves_fresh_reads_itself(cluster, connect
         wait_until(reads_its_write_locally, "a read that the first node executes")
 
 
+@pytest.mark.soak("asyncio", "go")
 @pytest.mark.parametrize("connect", ["go", "python", "asyncio"], indirect=True)
 def test_reads_leave_a_failed_first_node_and_return_to_it(cluster, connect):
     first, leader = nodes = replica_and_leader(cluster)

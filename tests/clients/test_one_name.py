@@ -25,6 +25,7 @@ def writers(request, one_name, tmp_path):
     return [one_name.command(*command)], [name for name in (*DRIVER_WRITERS, "run-1", "run-2") if name.startswith(request.param)]
 
 
+@pytest.mark.soak
 def test_writes_continue_while_the_first_address_is_frozen(one_name, writers):
     first, _, observer = nodes = one_name.start_cluster(3)
     one_name.publish(*nodes)
@@ -34,6 +35,7 @@ def test_writes_continue_while_the_first_address_is_frozen(one_name, writers):
         wait_for_progress()
 
 
+@pytest.mark.soak("python", "run")
 def test_writes_start_while_the_first_address_is_frozen(one_name, writers):
     frozen, healthy = one_name.start_cluster(1) + one_name.start_cluster(1)
     one_name.publish(frozen, healthy)
@@ -42,12 +44,14 @@ def test_writes_start_while_the_first_address_is_frozen(one_name, writers):
         pass
 
 
+@pytest.mark.soak("python", "run")
 def test_writes_continue_while_the_first_address_has_no_leader(one_name, writers):
     one_name.publish(one_name.start_without_leader(), healthy := one_name.start_cluster(1)[0])
     with writing(healthy, *writers):
         pass
 
 
+@pytest.mark.soak("run", "go")
 def test_writes_continue_after_all_addresses_change(one_name, writers):
     one_name.publish(*(nodes := one_name.start_cluster(2)))
     with writing(nodes[0], *writers) as wait_for_progress:
@@ -57,6 +61,7 @@ def test_writes_continue_after_all_addresses_change(one_name, writers):
         one_name.publish(*nodes)
 
 
+@pytest.mark.soak("python", "run")
 def test_writers_move_to_the_address_of_the_leader(one_name, writers):
     leader, follower = one_name.start_cluster(2)
     one_name.publish(follower, leader)

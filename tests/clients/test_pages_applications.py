@@ -25,6 +25,8 @@ def counter(site, name):
     return (site.install(BUILT / name),)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("musl")
 @pytest.mark.parametrize("name", ["modernc", "musl", "better-sqlite3", "fossil"])
 def test_a_standby_continues_with_every_commit(site, name):
     def insert(host, number):
@@ -53,6 +55,7 @@ def test_a_standby_continues_with_every_commit(site, name):
     assert site.stored("PRAGMA integrity_check") == ["ok"]
 
 
+@pytest.mark.soak("DELETE")
 @pytest.mark.parametrize("mode", ["WAL", "DELETE"])
 def test_concurrent_python_processes_lose_no_commit_in_a_crash(site, mode):
     owner = site.create(f"PRAGMA journal_mode={mode}", "CREATE TABLE t(v)").start(flags=SHORT_LEASE)

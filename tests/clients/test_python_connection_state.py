@@ -133,6 +133,8 @@ def test_transaction_temp_ends_temp_tables_at_commit(connect, transaction_temp, 
             assert db.execute("SELECT count(*) FROM x").fetchone()[0] == count
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("steps5")
 @pytest.mark.parametrize("steps", [
     ("INSERT INTO t SELECT length(a) FROM big", "COMMIT"), ("BEGIN", "INSERT INTO t SELECT length(a) FROM big", "COMMIT"),
     ("SAVEPOINT a", "SAVEPOINT b", "ROLLBACK TO a", "INSERT INTO t SELECT length(a) FROM big", "RELEASE a"),

@@ -143,6 +143,7 @@ def test_a_large_request_is_not_abandoned_early(db, monkeypatch):
     assert not db._transport.in_doubt
 
 
+@pytest.mark.soak
 def test_bulk_insert_fits_a_transaction(db, node):
     with db:
         db.execute("CREATE TABLE unrelated(v DEFAULT (changes()))")
@@ -156,6 +157,7 @@ def test_bulk_insert_whose_rows_read_a_counter_fits_without_groups(db, node):
     assert node.one("SELECT count(*) FROM b WHERE c <= 1") == 600_000
 
 
+@pytest.mark.soak
 def test_bulk_insert_of_wide_rows_fits_a_transaction(db, node):
     with db:
         db.execute("CREATE TABLE wide(a, b, c, d, e, f, g, h, i, j)")
@@ -237,6 +239,7 @@ def test_changes_start_from_a_snapshot_or_position(db, node):
         assert rest.result() == []
 
 
+@pytest.mark.soak
 def test_a_cancelled_call_keeps_the_connection_to_a_busy_node(db, node, monkeypatch):
     async def main():
         async with rqlited.aio.connect(hosts(node)) as db:

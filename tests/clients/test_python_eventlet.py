@@ -21,6 +21,7 @@ print(*eventlet.GreenPool().imap(count, [1, 2, 5_000_000]))
 """
 
 
+@pytest.mark.soak("False")
 @pytest.mark.parametrize("tls", [False, True])
 def test_green_threads_get_their_rows(node, directory, tls):
     url = "all:p%40ss@" + start_secure(node, directory) if tls else hosts(node.start())

@@ -28,7 +28,7 @@ def python(tmp_path_factory):
     return env / "bin/python"
 
 
-@pytest.mark.soak("git")
+@pytest.mark.soak
 @pytest.mark.parametrize("origin", ["wheel", "git"])
 def test_installed_package_has_both_clients(node, tmp_path, python, origin):
     def run(*command):

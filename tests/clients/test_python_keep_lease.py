@@ -50,12 +50,15 @@ def run_writers(node, mode, url):
     return outcomes, stalled or "stalled" in done.stdout
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("threads")
 @pytest.mark.parametrize("mode", ["threads", "asyncio", "gevent", "eventlet", "fork"])
 def test_writers_that_pause_all_commit(node, directory, mode):
     outcomes, stalled = run_writers(node, mode, f"all:p%40ss@{start_secure(node, directory)}")
     assert outcomes == ["committed"] * 3 or stalled
 
 
+@pytest.mark.soak
 def test_heartbeats_reach_the_leader_through_a_follower(cluster):
     cluster.start(2)
     outcomes, stalled = run_writers(cluster.leader(), "threads", f"{hosts(cluster.follower())}?keep_lease=true")

@@ -95,6 +95,7 @@ def proxy(name, nodes, directory, without=""):
         yield f"127.0.0.1:{port}"
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("restarts", [9, pytest.param(50, marks=pytest.mark.soak)])
 def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluster, go_writer, restarts):
     nodes = cluster.start().nodes
@@ -115,10 +116,12 @@ def test_rolling_restarts_fail_no_short_transaction(cluster, go_writer, js, rest
     assert not any(drizzle.errors.values()), drizzle.errors
 
 
+@pytest.mark.soak
 def test_restarts_over_mutual_tls_apply_each_write_once(node, directory, go_writer):
     restart_under_load([node], 2, "all:p%40ss@" + start_secure(node, directory), go_writer)
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("name", ["nginx", "haproxy"])
 def test_restarts_behind_a_proxy_apply_each_write_once(brisk, cluster, directory, go_writer, name):
     with proxy(name, cluster.start().nodes, directory) as address:

@@ -19,6 +19,8 @@ BINDINGS = {
 }
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("shell")
 @pytest.mark.parametrize("name", BINDINGS)
 def test_binding_behaves_as_on_a_file(app, node, name):
     assert app.run(*BINDINGS[name]).stdout == app.plain(*BINDINGS[name])

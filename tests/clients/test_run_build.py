@@ -5,6 +5,7 @@ import pytest
 from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
 
 
+@pytest.mark.soak
 def test_reported_limits_and_options_are_those_that_the_server_enforces(app):
     app.run(PYTHON, PROGRAMS / "limits.py")
 

@@ -107,6 +107,7 @@ def test_mediawiki_keeps_sessions_pages_and_uploads(service):
     assert service.warnings() == []
 
 
+@pytest.mark.soak
 def test_a_git_repository_keeps_every_push(service, tmp_path):
     service.owner.outside("git", "init", "--bare", "--initial-branch=main", "data/project.git")
     # Git does not sync after it renames a reference into place, so a push needs this barrier.

@@ -19,6 +19,7 @@ QUICK = "basic aggregation transactions get_or_create"
 OTHERS = "queries lookup expressions db_functions", "schema backends model_fields", "migrations"
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("modules", [QUICK, *map(costly, OTHERS)])
 def test_djangos_tests_give_sqlites_results(app, node, modules):
     def outcome(report):
@@ -33,6 +34,7 @@ def test_djangos_tests_give_sqlites_results(app, node, modules):
     assert node.one("SELECT count(*) FROM sqlite_master WHERE name = 'django_content_type'") == 1
 
 
+@pytest.mark.soak
 def test_gunicorn_loses_no_request_when_the_leader_is_killed(brisk, cluster, launcher):
     cluster.start()
     launcher.nodes = cluster.alive()

@@ -88,6 +88,7 @@ class Director:
                 self.counts = self.relay.counts + Counter(counts)
 
 
+@pytest.mark.soak("replica")
 @pytest.mark.parametrize("route", ["network", "replica"])
 def test_results_under_faults_are_sqlites_or_documented_errors(cluster, killer, launcher, route):
     launcher.uses_replica = route == "replica"

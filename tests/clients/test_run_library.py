@@ -12,6 +12,8 @@ pytestmark = pytest.mark.usefixtures("each_route")
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("network-*", "replica-transactions", "replica-values")
 @pytest.mark.parametrize("name", [each.__name__ for each in runpy.run_path(PROGRAMS / "scenarios.py")["SCENARIOS"]])
 def test_results_equal_sqlites(app, name):
     command = PYTHON, PROGRAMS / "scenarios.py", name
@@ -80,6 +82,7 @@ def test_local_execution_refuses_what_it_would_get_wrong(app, node):
         assert db(sql) == [] if app.uses_replica and cause == "virtual table" else cause in db(sql)
 
 
+@pytest.mark.soak("replica")
 def test_a_million_rows_take_little_memory(app):
     db = app.connect()
     sql = NUMBERS % 10**6 + "SELECT i, zeroblob(40) FROM n"

@@ -29,6 +29,7 @@ def freeze(db):
     return lambda: os.kill(child, signal.SIGCONT)
 
 
+@pytest.mark.soak("replica")
 def test_interleaved_calls_equal_those_on_a_wal_file(app):
     first, count = os.environ.get("SEED", "1"), int(os.environ.get("ROUNDS", "40"))
     output = app.run(PYTHON, PROGRAMS / "interleave.py", first, str(count), timeout=PATIENCE + count).stdout

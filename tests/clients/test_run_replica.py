@@ -239,6 +239,7 @@ def test_a_collation_waits_for_a_long_write_instead_of_fetching_its_table(app, n
     assert write.result() and set(final_reads(app)) <= {"local"}
 
 
+@pytest.mark.soak
 def test_an_idle_transaction_does_not_keep_the_wal_growing(app, node):
     def has_shrunk():
         large = max(sizes) < 70 << 20

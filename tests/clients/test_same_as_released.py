@@ -101,6 +101,7 @@ def report(found):
                       f"release:   {found.released}", f"candidate: {found.candidate}"])
 
 
+@pytest.mark.soak
 def test_programs_of_the_previous_release_keep_their_results_and_rows(first_break):
     setups = {"the released client": (RQLITED, checkout(LATEST)), "the current client": (RQLITED, ROOT)}
     if found := first_break(LATEST, setups, range(SEED, SEED + ROUNDS)):
@@ -182,6 +183,7 @@ def assert_same(released, candidate, setup="this server"):
         pytest.fail("\n".join([f"{len(differences)} of {len(released)} results differ with {setup}", *differences[:10]]), pytrace=False)
 
 
+@pytest.mark.soak("*-follower", "statements-flags")
 @pytest.mark.parametrize("name, deployment", [
     *itertools.product(["statements", "options", "transactions", "backups", "streams", "administration", "permissions", "libsql"], ["leader", "follower"]),
     ("statements", "flags"), ("monitoring", "leader")])
@@ -190,6 +192,7 @@ def test_ordinary_requests_keep_their_responses_and_stored_values(transcript, pr
     assert_same(*(transcript(server, getattr(ordinary_http, name), size, flags, name == "permissions") for server in (previous_release, RQLITED)))
 
 
+@pytest.mark.soak("rqlite_tx", "c-calls", "shell", "grpc", "jdbc")
 @pytest.mark.parametrize("client", ORDINARY_CLIENTS)
 def test_ordinary_calls_of_a_client_keep_their_results_and_stored_values(transcript, previous_release, tmp_path, client):
     def run(server, release):

@@ -169,6 +169,8 @@ def comparison(request, tmp_path_factory, sqlite_program):
     return Comparison(request.param, connector(request.param, tmp_path_factory.mktemp(request.param)), sqlite_program)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("c")
 def test_results_errors_and_contents_equal_sqlites(comparison, cluster):
     follower = cluster.start(1).add("-raft-non-voter")
     for script in FIXED:
@@ -179,6 +181,7 @@ def test_results_errors_and_contents_equal_sqlites(comparison, cluster):
             pytest.fail(report(seed, *comparison.minimize(nodes, found)), pytrace=False)
 
 
+@pytest.mark.soak
 @pytest.mark.usefixtures("each_route")
 def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch, sqlite_program):
     monkeypatch.chdir(app.directory)
@@ -190,6 +193,8 @@ def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch, sqlite_program
     assert not app.uses_replica or app.reads()["local"] > 0
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("rqlite_tx")
 def test_after_a_leader_kill_a_statement_gives_sqlites_result_or_an_error(comparison, brisk, cluster):
     nodes = list(cluster.start(3).alive())
     for seed, rng in comparison.seeds(max(1, ROUNDS // 8)):

@@ -5,7 +5,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 
+
+@pytest.mark.soak
 def test_dialect_suite_passes(node, tmp_path):
     node.start()
     suite = shutil.copytree(Path(__file__).with_name("sqlalchemy_suite"), tmp_path / "suite")

@@ -9,6 +9,7 @@ pytestmark = pytest.mark.usefixtures("abrupt_end")
 WAITERS = 500
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("nodes", [1, pytest.param(2, marks=pytest.mark.soak)])
 def test_waiting_calls_do_not_keep_out_the_lease_holder(cluster, nodes):
     """Nothing times out here, so the holder can only commit beside the waiters."""
@@ -42,6 +43,7 @@ def test_subscriptions_do_not_keep_out_other_calls(cluster):
     assert Reply(client.db.Run(pb.RunRequest(statements=[{"sql": "SELECT 1"}]), timeout=PATIENCE)).rows == [[1]]
 
 
+@pytest.mark.soak
 def test_a_burst_of_large_writes_queues_in_the_client(cluster):
     """Together they exceed the node's memory. The calls before them must not leave the connection's limit raised."""
     node = cluster.start(1, "-http-max-memory", str(48 << 20)).leader()

@@ -72,6 +72,7 @@ def assert_reserved(cluster, change, *statements):
     assert time.monotonic() - began >= RESERVED_S - 0.01
 
 
+@pytest.mark.soak("transfer", "temp")
 @pytest.mark.parametrize("change, statement", [(transfer, INSERT), (crash, INSERT), (transfer, "CREATE TEMP TABLE x(v)")],
                          ids=["transfer", "crash", "temp"])
 def test_writes_wait_if_a_transaction_has_just_written(cluster, change, statement):

@@ -50,6 +50,7 @@ def test_v1alpha_reflection_finds_symbols(node):
         pool.FindMessageTypeByName("rqlite.v1.Values")
 
 
+@pytest.mark.soak("SQLITE_VACUUM-2", "SQL-None")
 @pytest.mark.parametrize(("form", "compression"), [("SQLITE", None), ("SQLITE_VACUUM", grpc.Compression.Gzip), ("SQL", None)])
 def test_backup_loads_again(follower, form, compression):
     client = Client(follower, compression=compression)
@@ -118,6 +119,7 @@ def test_cluster_administration(cluster):
     assert sorted(cluster.members(cluster[3])) == ["2", "3"]
 
 
+@pytest.mark.soak
 def test_node_without_a_leader_is_alive_but_not_serving(make_node):
     node, peer = make_node(), make_node("2")
     flags = ("-bootstrap-expect", "2", "-join", f"127.0.0.1:{node.raft},127.0.0.1:{peer.raft}")

@@ -63,6 +63,7 @@ def test_storage_pragmas_return_their_row(client):
     assert client.execute("PRAGMA journal_mode=", "PRAGMA nosuch.journal_mode=WAL", "PRAGMA journal_mode(WAL").codes == [1, 1, 1]
 
 
+@pytest.mark.soak("follower-*", "leader-False")
 @pytest.mark.parametrize("atomic", [False, True])
 def test_rollback_by_a_statement_has_its_extended_code(client, atomic):
     session = client.execute("BEGIN IMMEDIATE", "INSERT INTO t(v) VALUES('a')", begin=True).session
@@ -146,6 +147,7 @@ def test_settings_belong_to_the_session(client):
     assert client.execute(orphan).codes == [0]
 
 
+@pytest.mark.soak("follower-*", "leader-2")
 @pytest.mark.parametrize("compression", [None, grpc.Compression.Gzip])
 def test_large_results_fit_the_default_message_limit(client, compression):
     client.options["compression"] = compression
@@ -164,6 +166,7 @@ def test_error_follows_the_rows_already_sent(client):
     assert len(r.rows) == 30000
 
 
+@pytest.mark.soak("follower")
 def test_deadline_and_cancellation_stop_an_endless_read(client, cluster):
     call = client.db.Query(request(numbers(-1) + "SELECT count(*) AS expired FROM n"), timeout=1)
     assert failure(lambda: list(call))[0] == "DEADLINE_EXCEEDED"
@@ -175,6 +178,7 @@ def test_deadline_and_cancellation_stop_an_endless_read(client, cluster):
     assert client.query(numbers(-1) + "SELECT count(*) FROM n", db_timeout_ms=20).codes == [INTERRUPT]
 
 
+@pytest.mark.soak("follower")
 def test_concurrent_calls_share_a_connection(client):
     with ThreadPoolExecutor(120) as pool:
         replies = pool.map(lambda i: client.execute(f"INSERT INTO t(id) VALUES({i}) RETURNING id").rows, range(600))

@@ -51,6 +51,7 @@ def test_pyrqlite(family):
     assert_rebuilt(family)
 
 
+@pytest.mark.soak("fk")
 def test_go_driver(family, tmp_path):
     subprocess.check_call(["go", "build", "-buildvcs=false", "-o", tmp_path / "lines", "./lines"], cwd=Path(__file__).with_name("go"))
     with closing(Program(tmp_path / "lines", f"127.0.0.1:{family.http}")) as program:
@@ -59,6 +60,7 @@ def test_go_driver(family, tmp_path):
     assert_rebuilt(family)
 
 
+@pytest.mark.soak("default")
 @pytest.mark.usefixtures("js")
 def test_kysely(family, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{family.http}")

@@ -339,7 +339,7 @@ def closed_after(s, limit, feed=None):
     return None
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_slow_clients_are_dropped_and_block_nobody(ready):
     """Headers have 10 s; a body or a response that makes no progress has 60 s, or as told [flags]."""
     ready.restart("-http-stall-timeout", "15s")

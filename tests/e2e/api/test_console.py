@@ -251,7 +251,7 @@ def test_queries_show_every_kind_of_value(node, browser):
     assert [c[0] for c in second] == ["NULL"] * 4 and all("null" in c[1].split() for c in second)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_values_are_shown_as_they_are_stored(node, browser):
     node.start()
     node.execute("CREATE TABLE t (d DATETIME, b BOOLEAN, r REAL, x)",
@@ -303,7 +303,7 @@ def test_nothing_is_run_after_what_failed(node, browser):
         assert "error in statement" in cards[0].text and len(cards) == 1 + text.startswith("PRAGMA")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     node.start()
     node.execute("CREATE TABLE p(a PRIMARY KEY)", "CREATE TABLE c(a REFERENCES p DEFERRABLE INITIALLY DEFERRED)")
@@ -315,7 +315,7 @@ def test_an_error_of_a_whole_request_says_what_was_done(node, browser):
     assert ["last insert ID" in c.text for c in cards] == [True, False]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -325,7 +325,7 @@ def test_a_pragma_that_only_reads_ends_no_transaction(node, browser):
     assert node.one("SELECT count(*) FROM t") == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_keys_are_deferred_for_the_transaction_that_comes_next(node, browser):
     node.start()
     node.execute("PRAGMA foreign_keys=ON")
@@ -337,7 +337,7 @@ def test_keys_are_deferred_for_the_transaction_that_comes_next(node, browser):
     assert node.one("SELECT count(*) FROM k") == 2
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_only_what_is_selected_is_run(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -351,7 +351,7 @@ def test_only_what_is_selected_is_run(node, browser):
     wait_until(lambda: browser.id("run-what").text == "Run", "the button as before")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_draft_comes_back_after_browse(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)")
@@ -366,7 +366,7 @@ def test_a_draft_comes_back_after_browse(node, browser):
     assert browser.id("sql").get_attribute("value") == "SELECT 'a draft'"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_nothing_is_run_after_what_failed_behind_a_rollback(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "INSERT INTO t VALUES (1)")
@@ -379,7 +379,7 @@ def test_nothing_is_run_after_what_failed_behind_a_rollback(node, browser):
         assert node.one("SELECT count(*) FROM t") == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
@@ -390,7 +390,7 @@ def test_nothing_is_run_after_what_ended_its_transaction(node, browser):
         assert "UNIQUE constraint failed" in cards[0].text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "CREATE TABLE arch (a)", "INSERT INTO t VALUES (1)")
@@ -408,7 +408,7 @@ def test_no_statement_is_taken_for_what_it_only_begins_as(node, browser):
     assert browser.all("#results > .result") == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_nothing_stays_behind_a_beginning_or_an_end_that_failed(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a UNIQUE)", "INSERT INTO t VALUES (1)")
@@ -435,7 +435,7 @@ def test_there_may_be_more_results_than_a_call_has_arguments(node, browser):
     assert browser.id("outcome").text == "Nothing was done, as statement %d failed." % (many + 1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_migration_that_failed_is_not_marked_as_done(node, browser):
     node.start()
     browser.open(node)
@@ -444,7 +444,7 @@ def test_a_migration_that_failed_is_not_marked_as_done(node, browser):
         assert node.one("PRAGMA " + mark) == 2
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_what_was_set_for_a_text_is_set_back_though_it_fails(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)", "PRAGMA foreign_keys=ON")
@@ -469,7 +469,7 @@ def test_transactions_do_what_they_say(node, browser):
     assert node.query("SELECT a FROM t") == [[1], [8]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_counters_and_temp_objects_last_between_runs(node, browser):
     node.start()
     node.execute("CREATE TABLE t (a)")
@@ -486,7 +486,7 @@ def test_counters_and_temp_objects_last_between_runs(node, browser):
     assert browser.value("PRAGMA journal_mode=WAL") == "wal"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_settings_belong_to_the_page_and_status_shows_effective_values(node, browser):
     node.start("-fk")
     browser.open(node)
@@ -499,7 +499,8 @@ def test_settings_belong_to_the_page_and_status_shows_effective_values(node, bro
     wait_until(lambda: "Foreign keys\ndisabled" in browser.id("figures").text, "the cluster's new value")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("compress&fmt=sql-SQL text")
 @pytest.mark.parametrize("query, kind", [("compress", "a SQLite database"), ("compress&fmt=sql", "SQL text")])
 def test_a_compressed_backup_is_restored(node, browser, tmp_path, query, kind):
     node.start()
@@ -516,7 +517,7 @@ def test_a_compressed_backup_is_restored(node, browser, tmp_path, query, kind):
     assert node.one("SELECT a FROM t") == 7
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
     node.start("-fk")
     node.execute("CREATE TABLE t (a)")
@@ -526,7 +527,7 @@ def test_a_dump_that_fails_leaves_foreign_keys_as_they_were(node, browser):
         assert ("has set it back" in browser.paste(text), node.one("PRAGMA foreign_keys")) == ("BEGIN" in text, 1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_savepoints_end_as_in_sqlite(node, browser):
     browser.expect("400")  # the nested BEGIN
     node.start()
@@ -549,7 +550,7 @@ def test_savepoints_end_as_in_sqlite(node, browser):
         assert "Nothing was done" in browser.id("outcome").text and node.query("SELECT a FROM t") == [[1]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_only_what_writes_rows_tells_of_them(node, browser):
     node.start()
     browser.open(node)
@@ -558,7 +559,7 @@ def test_only_what_writes_rows_tells_of_them(node, browser):
     assert "last insert ID" not in cards[2].text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_several_statements_have_a_result_each(node, browser):
     node.start()
     browser.open(node)
@@ -597,7 +598,7 @@ def test_nothing_from_the_database_is_taken_for_html(node, browser):
     assert browser.all("main img") == [] and browser.all("main script") == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_large_results_are_shown_in_part(node, browser):
     node.start()
     browser.open(node)
@@ -611,7 +612,7 @@ def test_large_results_are_shown_in_part(node, browser):
     assert "50,000 characters in all" in card.text and len(card.text) < 3000
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_many_results_are_shown_in_part(node, browser):
     node.start()
     browser.open(node)
@@ -624,7 +625,7 @@ def test_many_results_are_shown_in_part(node, browser):
     assert len(browser.all("#results > .result")) == 250 and not more.is_displayed()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_level_and_endpoint_are_what_was_chosen(node, browser):
     node.start()
     browser.open(node)
@@ -637,7 +638,7 @@ def test_level_and_endpoint_are_what_was_chosen(node, browser):
     assert "0 rows changed" in card.text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_history_is_kept_and_brought_back(node, browser):
     node.start()
     browser.open(node)
@@ -650,7 +651,7 @@ def test_the_history_is_kept_and_brought_back(node, browser):
     assert browser.id("sql").get_attribute("value") == "SELECT 1"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     node.start()
     node.execute("CREATE TABLE p (id INTEGER PRIMARY KEY, name VARCHAR(10) NOT NULL DEFAULT 'x', up REFERENCES p (id))",
@@ -672,7 +673,7 @@ def test_schema_tells_of_columns_indexes_and_keys(node, browser):
     assert [b.text.split("\n")[0] for b in browser.all("#schema-list button")] == ["v"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
     node.start()
     node.execute("CREATE TABLE p (a)", "CREATE TABLE gone (a)", "CREATE VIEW v AS SELECT * FROM gone", "DROP TABLE gone")
@@ -684,7 +685,7 @@ def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
     assert browser.id("schema-detail").text == ""
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_schema_knows_which_keys_take_null(node, browser):
     node.start()
     browser.open(node)
@@ -721,7 +722,7 @@ def test_nodes_and_status(cluster, browser):
     browser.expect("readyz", "503")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_status_tab_warns_of_problems(cluster, browser, directory):
     ca, config = Authority(directory), os.path.join(directory, "backup.json")
     pair = ca.issue("node", days=5)
@@ -745,7 +746,7 @@ def test_the_status_tab_warns_of_problems(cluster, browser, directory):
     wait_until(lambda: shows("One more failure would stop writes", "Not responding: node 3", "The last backup failed: "), "the warnings")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_nodes_tab_shows_read_lease_holders_and_their_delay(cluster, browser):
     leader, replica = cluster.add(), cluster.add("-raft-non-voter", "-read-lease=10s")
     wait_until(lambda: replica.get("/status?key=store.read_lease.held").json, "a read lease")
@@ -803,7 +804,7 @@ def test_a_restore_asks_first(node, browser, directory):
     assert "What ran before this stays" in browser.id("restore-outcome").text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_keyboard_is_enough_and_colours_stay(node, browser):
     node.start()
     browser.open(node)
@@ -824,7 +825,7 @@ def test_the_keyboard_is_enough_and_colours_stay(node, browser):
     assert unnamed == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_it_fits_a_narrow_window(node, browser):
     node.start()
     node.execute("CREATE TABLE wide (%s)" % ", ".join("column_%d" % i for i in range(30)))
@@ -870,7 +871,7 @@ def begin_to_write(browser):
     wait_until(lambda: browser.id("cancel").is_displayed(), "the button")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_cancelled_write_holds_up_others_no_longer_than_it_may(node, browser):
     node.start("-db-max-write-time", "1h")
     browser.open(node)
@@ -921,7 +922,7 @@ def test_what_only_reads_is_known(node, browser):
         assert not reads(sql), sql
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_comment_alone_has_no_results(node, browser):
     """Those of the statement before would be taken for its own."""
     node.start()
@@ -931,7 +932,7 @@ def test_a_comment_alone_has_no_results(node, browser):
     assert browser.id("outcome").text == "There is no statement, only a comment."
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_what_fails_is_what_one_sees(node, browser):
     node.start()
     browser.open(node)
@@ -954,7 +955,7 @@ def start_with_user(node, directory, name, *perms):
     node.start("-auth", users)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_user_may_stand_in_the_address(node, browser, directory):
     start_with_user(node, directory, "bob", "all")
     browser.open(node, login="bob:secret@")
@@ -980,7 +981,7 @@ def test_who_may_only_read_can_read(node, browser, directory):
     browser.expect("403")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_who_may_only_write_can_write(node, browser, directory):
     start_with_user(node, directory, "eve", "execute", "status", "ui")
     browser.open(node, login="eve:secret@")
@@ -989,7 +990,7 @@ def test_who_may_only_write_can_write(node, browser, directory):
     browser.expect("403")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
     start_with_user(node, directory, "eve", "query", "ui")
     # The page's clock is ours.
@@ -1010,7 +1011,7 @@ def test_who_may_not_see_the_status_is_told_so_once(node, browser, directory):
     browser.expect("403")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_what_failed_among_several_is_shown_first(node, browser):
     node.start()
     browser.open(node)
@@ -1020,7 +1021,7 @@ def test_what_failed_among_several_is_shown_first(node, browser):
     assert "error" in browser.id("outcome").get_attribute("class")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_names_are_completed_as_the_schema_changes(node, browser):
     node.start()
     node.execute("CREATE TABLE gone (a)", "CREATE VIEW broken AS SELECT * FROM gone", "DROP TABLE gone")
@@ -1037,7 +1038,7 @@ def test_names_are_completed_as_the_schema_changes(node, browser):
     assert [c.text for c in browser.all("#sql-colours .table, #sql-colours .column")] == ["people", "nation"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_first_visit_has_an_example(node, browser):
     node.start()
     browser.open(node)
@@ -1051,7 +1052,7 @@ def test_the_first_visit_has_an_example(node, browser):
     wait_until(lambda: browser.id("example-sql").text == "SELECT * FROM people LIMIT 10;", "an example that only reads")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_rows_are_copied_as_json(node, browser):
     node.start()
     browser.open(node)
@@ -1063,7 +1064,7 @@ def test_rows_are_copied_as_json(node, browser):
     assert json.loads(copied, parse_float=str) == [{"a": 9223372036854775807, "a:1": "1.0", "s": 'x"', "n": None, "b": [0, 255]}]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_freshness_goes_with_level_none_only(node, browser):
     node.start()
     browser.open(node)
@@ -1106,7 +1107,7 @@ def test_begin_delete_rollback_one_by_one_leave_everything(node, begun):
         assert (begun.transaction(), node.one("SELECT count(*) FROM t")) == ("", left)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_error_leaves_the_transaction_open_and_stops_the_text(node, begun):
     assert begun.paste("INSERT INTO t VALUES (2); nope; COMMIT") == "Nothing was done, as statement 2 failed."
     assert begun.paste("BEGIN; INSERT INTO t VALUES (2)") == "Nothing was done, as statement 1 failed."
@@ -1118,7 +1119,7 @@ def test_an_error_leaves_the_transaction_open_and_stops_the_text(node, begun):
     assert (begun.transaction(), node.query("SELECT a FROM t")) == (OPEN, [[3], [5], [6]])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_conflict_ends_the_transaction(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
     assert begun.paste("COMMIT; DELETE FROM t").startswith("transaction conflict")
@@ -1126,7 +1127,7 @@ def test_a_conflict_ends_the_transaction(node, begun):
     begun.expect("409")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
     assert begun.paste("INSERT OR ROLLBACK INTO t VALUES (2), (2); DELETE FROM t").startswith("transaction lost")
     for text in "DELETE FROM t", "SELECT 1", "COMMIT", "BEGIN", "DELETE FROM t; ROLLBACK":
@@ -1135,7 +1136,7 @@ def test_a_lost_transaction_refuses_everything_until_rollback(node, begun):
     begun.expect("409")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     node.execute("INSERT INTO t VALUES (2)")
     for text in ("COMMIT; BEGIN", "BEGIN TRANSACTON", "START TRANSACTION", "begn", "selct 1; BEGIN", "select 1\nBEGIN;", "\u200bBEGIN", "SAVEPOINT a", "SAVEPOINT",
@@ -1150,7 +1151,7 @@ def test_a_transaction_that_was_to_begin_and_has_not_is_lost(node, begun):
     begun.expect("409")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_what_needs_a_transaction_asks_for_begin(node, begun):
     begun.paste("ROLLBACK")
     for text, why in (("DELETE FROM t; ROLLBACK", "statement 2 has no transaction to roll back. Run"),
@@ -1160,7 +1161,7 @@ def test_what_needs_a_transaction_asks_for_begin(node, begun):
         assert (begun.paste(text), node.one("SELECT count(*) FROM t")) == ("Nothing was run: %s BEGIN first." % why, 1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_savepoints_and_commit_are_sent_as_the_node_takes_them(node, begun):
     """The former not among others that stand or fall together, the latter not as a query."""
     assert begun.paste("""SAVEPOINT a; SAVEPOINT b; INSERT INTO t VALUES (2); ROLLBACK TO b; RELEASE a; INSERT INTO t VALUES (3);
@@ -1170,7 +1171,7 @@ def test_savepoints_and_commit_are_sent_as_the_node_takes_them(node, begun):
     assert (begun.transaction(), node.query("SELECT a FROM t")) == ("", [[3]])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_commit_and_roll_back_stay_side_by_side(begun):
     try:
         for width in range(320, 521, 20):
@@ -1183,7 +1184,7 @@ def test_commit_and_roll_back_stay_side_by_side(begun):
     begun.paste("ROLLBACK")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
     node.kill()
     for text in "SELECT 1", "BEGIN":
@@ -1193,7 +1194,7 @@ def test_without_its_node_a_transaction_is_lost_and_none_begins(node, begun):
     begun.expect("ERR_")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_commit_without_an_answer_is_asked_again(node, begun):
     begun.paste("INSERT INTO t VALUES (random())")
     begun.driver.execute_script("""const real = fetch;
@@ -1209,7 +1210,7 @@ def test_a_commit_without_an_answer_is_asked_again(node, begun):
     assert (begun.transaction(), node.one("SELECT count(*) FROM t WHERE a <> 1")) == ("", 1)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_leaving_the_page_rolls_back(node, begun):
     begun.driver.refresh()
     wait_until(lambda: node.get("/status").json["store"]["transactions"]["open"] == 0, "the end of the transaction")

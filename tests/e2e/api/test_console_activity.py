@@ -67,6 +67,7 @@ def test_charts_count_only_sql_requests(node, browser):
     browser.wait("#charts svg", 3)
 
 
+@pytest.mark.soak
 def test_missing_permission_is_explained(node, browser, directory):
     start_with_user(node, directory, "eve", "query", "ui")
     browser.expect("status of 40")

@@ -50,6 +50,7 @@ def test_status_names_missing_replicas_and_a_lost_majority(cluster, browser):
     wait_until(lambda: any(w.startswith("Not responding") and all(node.id in w for node in others) for w in warnings(browser)), "the voters")
 
 
+@pytest.mark.soak("19")
 @pytest.mark.parametrize("stop", [signal.SIGKILL, signal.SIGSTOP])
 def test_the_figures_of_a_silent_node_are_marked_as_old(cluster, browser, stop):
     browser.expect("ERR_")

@@ -46,6 +46,7 @@ def test_others_are_served_when_a_short_statement_becomes_endless(cluster, size,
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("3")
 @pytest.mark.parametrize("size", [1, 3])
 def test_a_client_reads_its_writes_while_loops_change_threads(cluster, size):
     cluster.start(size)

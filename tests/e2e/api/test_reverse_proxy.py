@@ -103,7 +103,7 @@ def test_kubernetes_service_names_are_served(shared):
         assert shared.get("/status", headers={"Host": host, "User-Agent": "Mozilla/5.0 (monitor)"}).status == status
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_go_client_follows_a_redirect_to_the_leader(cluster):
     program = toolbox.go_program("redirect", os.path.join(E2E, "clients", "redirect"))
     cluster.start(2)

@@ -164,7 +164,8 @@ def test_an_error_after_the_first_bytes_stands_behind_the_rows(cluster, through)
     assert begun["results"][1] == {"columns": ["i", "t"], "types": ["integer", "text"], "values": plain}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader")
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_a_row_that_came_long_before_the_error_does_not_hide_it(cluster, through):
     cluster.start(1 if through == "leader" else 2)
@@ -232,7 +233,8 @@ def test_a_client_that_does_not_read_is_cut_off_by_a_follower(cluster):
         assert_cut_off(s, leader, wait_until)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader")
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_clients_that_do_not_read_cannot_keep_all_readers(cluster, through):
     """Long before the stall timeout: when others wait for the readers."""

@@ -777,7 +777,7 @@ def test_a_restore_that_may_still_be_taken_back_is_no_data_yet(file, config, nod
     assert "initiating download" in node.log() and "auto-restored successfully" not in node.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_others_wait_as_long_as_the_leader_restores(file, config, cluster, disk, directory):  # noqa: F811
     file.put(database(directory))
     flags = ["-auto-restore", config(file), "-bootstrap-expect", "3"]

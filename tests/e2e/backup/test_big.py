@@ -389,8 +389,8 @@ def rest(s):
         s.close()
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("disk-", "memory-?compress")
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk-?compress")
 @pytest.mark.parametrize("params", ["", "?compress"])
 def test_a_client_notices_that_a_backup_was_cut(running, big, params):
     path, rows = big
@@ -426,7 +426,7 @@ def test_a_backup_is_one_state_however_slowly_it_is_read(running, big, directory
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk-*")
+@pytest.mark.exhaustive("disk---http1.1")
 @pytest.mark.parametrize("how", ["--http1.0", "--http1.1", "--http2-prior-knowledge"])
 def test_a_backup_is_whole_by_any_protocol(running, big, directory, how):
     path, rows = big

@@ -232,7 +232,7 @@ def test_memory_does_not_grow_with_the_backup(file, config, make_node, directory
 # --- incremental backups -------------------------------------------------------------------------
 
 
-@pytest.mark.soak("gcs")
+@pytest.mark.soak
 @pytest.mark.quick("file")
 def test_an_incremental_backup_is_restored_from_every_store(store, config, make_node, key):
     path = config(store, mode="incremental", **key.settings)

@@ -254,7 +254,7 @@ def test_a_moment_whose_hash_the_node_had_forgotten_is_compared_all_the_same(nod
     assert len(backup.links("base")) == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_leaders_go_on_where_the_last_one_stopped(cluster, directory):
     backup = Backup(directory, delta_interval="50ms")
     model = Model().begin(cluster.add(*QUICK, *backup.flags), backup, 2000000)  # alone: two leaders might make a first base each
@@ -344,7 +344,7 @@ def test_an_entry_that_was_skipped_is_skipped_again(node, directory):
 # --- what is lost ----------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_whichever_object_is_lost_or_damaged_a_restore_is_right_or_names_the_gap(node, directory):
     backup = Backup(directory)
     model = Model().begin(node.start(*backup.flags), backup, 200000)

@@ -30,8 +30,7 @@ def test_an_idle_leader_checks_the_store_ever_less_often(s3, config, node, setti
     assert len(s3.seen) - before < 20
 
 
-@pytest.mark.soak("incremental")
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("settings", MODES, ids=["full", "incremental"])
 def test_only_lease_renewals_are_not_uploaded(s3, config, node, settings):
     def uploads_after(*statements):

@@ -58,7 +58,7 @@ def test_a_signal_removes_the_partial_database(s3, backup, node):
         assert os.listdir(node.in_data()) == []
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_node_refuses_the_directory_of_a_killed_restore_until_it_is_repeated(s3, backup, node):
     interrupt(s3, backup, node.in_data(), signal.SIGKILL)
     assert "repeat `rqlited restore`" in last_words(node)

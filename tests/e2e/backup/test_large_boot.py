@@ -98,6 +98,7 @@ def operations(node):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("power-*", "kill-manifest", "kill-snapshot", "kill-unsynced")
 @pytest.mark.parametrize("step", ["unsynced", "applying", "snapshot", "manifest"])
 @pytest.mark.parametrize("crash", ["kill", pytest.param("power", marks=pytest.mark.soak)])
 def test_a_crash_at_each_step_leaves_the_old_data_or_the_new(request, node, directory, disk, step, crash):  # noqa: F811

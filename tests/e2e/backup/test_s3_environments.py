@@ -232,7 +232,7 @@ def back_up_rows(node, path, n):
     node.stop()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_restore_lists_once_with_a_timeout_for_each_page(s3, config, make_node):
     def slow_listing(q, pass_on):
         time.sleep(0.8 if "continuation-token" in q.query else 0)

@@ -91,6 +91,8 @@ def hold_next_image(node, backup, method, kind, **settings):
     return model, held
 
 
+@pytest.mark.soak
+@pytest.mark.quick("base")
 @pytest.mark.parametrize("method, kind, settings", [
     pytest.param("PUT", "base", ALWAYS_A_BASE, id="base"),
     pytest.param("GET", "base", ALWAYS_A_BASE, id="read-back"),
@@ -140,7 +142,7 @@ def test_logs_continue_while_a_base_is_compressed(node, backup):
     assert backup.restore() == model.rows
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_base_that_fails_its_read_back_displaces_no_good_one(node, backup):
     model, held = hold_next_image(node, backup, "GET", "base", **ALWAYS_A_BASE)
     first, again = backup.links()[0], backup.hold("PUT", "base")
@@ -201,7 +203,7 @@ def test_an_image_may_arrive_after_those_of_the_next_leader(cluster, backup, kin
     assert len(backup.histories()) == 1 and "gap" not in backup.listing()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("kind", ["base", "delta"])
 def test_the_previous_release_restores_and_continues_the_chain(make_node, backup, previous_release, monkeypatch, kind):
     """A voter of that release keeps the cluster at a state machine version that it can apply."""

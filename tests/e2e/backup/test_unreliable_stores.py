@@ -168,6 +168,7 @@ def test_a_restore_continues_after_an_outage(backup, make_node, seconds):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("gcs-*", "s3-20")
 @pytest.mark.parametrize("seconds", [2, pytest.param(20, marks=pytest.mark.soak)])
 def test_a_base_continues_after_an_outage(backup, node, seconds):
     model, settings = write_large_table(node, backup)
@@ -179,7 +180,8 @@ def test_a_base_continues_after_an_outage(backup, node, seconds):
     assert backup.restore() == model.rows
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("s3")
 def test_a_base_and_a_restore_finish_although_one_request_in_five_fails(backup, node):
     model, settings = write_large_table(node, backup)
     backup.bucket.fault = one_in_five()
@@ -229,7 +231,8 @@ def test_status_shows_a_request_that_is_being_retried(backup, node):
     assert "last_error" not in status(node) and counter(node, "num_uploads_fail") == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("s3")
 def test_status_drops_a_failure_while_its_upload_continues(backup, node):
     def hold_read_back(q, pass_on):
         if backup.bucket.is_download(q):
@@ -319,6 +322,7 @@ def test_a_store_that_stays_down_ends_a_restore_with_its_error(backup, node):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("*-True")
 @pytest.mark.parametrize("backup, large", [("s3", True), ("gcs", False), ("gcs", True)], indirect=["backup"])
 def test_an_upload_that_the_store_does_not_confirm_is_repeated(backup, large, node):
     def ends_upload(q):
@@ -456,6 +460,7 @@ def test_timestamped_backups_list_only_newer_names(backup, node):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("*-650000", "gcs-20000")
 @pytest.mark.parametrize("objects", [20000, pytest.param(650000, marks=pytest.mark.soak)])
 def test_no_failure_makes_a_round_list_the_whole_backup(backup, node, objects):
     model, bucket = backup.start_aged(node, objects, interval="100ms"), backup.bucket
@@ -474,6 +479,7 @@ def test_no_failure_makes_a_round_list_the_whole_backup(backup, node, objects):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("s3")
 def test_a_scan_of_many_pages_notices_a_missing_base(backup, node):
     model = back_up(node, backup, 10)
     with backup.bucket.server.lock:
@@ -486,7 +492,8 @@ def test_a_scan_of_many_pages_notices_a_missing_base(backup, node):
 # --- deletions -----------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("s3-503")
 @pytest.mark.parametrize("code", [403, 503])
 def test_refused_deletions_are_the_only_fault_in_status(backup, node, code):
     backup.bucket.fault = refuse(code, lambda q: q.method == "DELETE")
@@ -550,7 +557,7 @@ class Unreliable:
         return None if fault == "lost" else (a, int(share * len(a.body))) if fault == "cut" else a
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_every_moment_that_status_reported_is_restored(backup, node):
     """Only the synthetic start of the chain expires, because keep_bases covers the rest."""
     print(f"replay with SEED={SEED} ROUNDS={ROUNDS}")

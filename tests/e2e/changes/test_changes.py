@@ -438,7 +438,7 @@ def test_readers_who_take_nothing_hold_up_nobody(node, stay):
     node.stop()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("to_the_end", [False, pytest.param(True, marks=pytest.mark.soak)], ids=["heartbeat", "error"])
 def test_without_a_leader_come_heartbeats_that_move_the_id_on_and_then_an_error(cluster, to_the_end):
     leader, node = cluster.start(1, *QUICK)[1], cluster.add("-raft-non-voter", *QUICK)

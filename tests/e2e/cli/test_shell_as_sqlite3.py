@@ -97,7 +97,7 @@ def deferring_lines(r):
     return lines
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_random_scripts_defer_keys_as_in_sqlite3_or_are_refused(server, tmp_path):
     rounds, seed, done = int(os.environ.get("ROUNDS", 20)), int(os.environ.get("SEED", 1)), 0
     for n in range(rounds):

@@ -139,8 +139,8 @@ def test_the_rest_of_a_cancelled_queued_request_does_not_run(node, first):
     assert "rest" not in values(node)
 
 
-@pytest.mark.soak("before2--1")
 @pytest.mark.exhaustive
+@pytest.mark.soak("*--1")
 @pytest.mark.parametrize("before, length", [([1], -1), ([100000], 400000), ([100000] * 4, -1)])
 def test_cancelling_a_waiting_batch_stops_only_its_long_statement(node, before, length):
     node.start("-write-queue-timeout", "1m", "-write-queue-batch-size", str(len(before) + 2)).execute(TABLE)
@@ -196,7 +196,7 @@ def test_a_write_without_a_quorum_is_listed_as_waiting(cluster):
     leader.kill()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_read_behind_a_long_write_names_it(node):
     node.start().execute(TABLE)
     background(node.post, "/db/execute", [ENDLESS])
@@ -242,7 +242,7 @@ def kill_with_entries(node, *writes):
     node.kill()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_recovery_by_hand_obeys_verdicts_and_finishes_an_undecided_write(node, directory):
     boom = Boom(directory)
     node.start(*boom.flags, "-db-max-write-time", "1h").execute(TABLE, insert("long", 400000))
@@ -311,7 +311,7 @@ def test_a_follower_whose_verdict_was_compacted_takes_a_snapshot(cluster):
     assert [v for _, v in cluster.wait_same(ROWS)] == ["after"] * 6
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_random_cancels_leave_equal_contents_everywhere(cluster, directory):
     print("SEED =", SEED)
     dice, backup = random.Random(SEED), Backup(directory)

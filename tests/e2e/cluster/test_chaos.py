@@ -71,7 +71,7 @@ def victims_of(cluster, who, rand):
             "leader and another": [leader, rand.choice(others)]}[who]
 
 
-@pytest.mark.soak("all", "two-of-five")
+@pytest.mark.soak("*-of-five", "follower", "majority", "all")
 @pytest.mark.parametrize("n,who,flags", [
     (3, "leader", []), (3, "follower", SNAPSHOTS), (3, "majority", SNAPSHOTS), (3, "all", []),
     (3, "all", ["-on-disk", *SNAPSHOTS]), (5, "leader and another", ["-on-disk"]), (5, "majority", SNAPSHOTS)],
@@ -262,7 +262,7 @@ def test_a_write_is_not_sent_to_a_leader_that_has_fallen_silent(make_cluster):
     assert node.execute("INSERT INTO t VALUES(2)") == [{"last_insert_id": 2, "rows_affected": 1}]
 
 
-@pytest.mark.soak("from")
+@pytest.mark.soak("to some", "from")
 @pytest.mark.parametrize("how", ["to", "from", "to some"])
 def test_one_way(make_cluster, how):
     """Nothing reaches the leader; or nothing from it reaches the others; or one other."""
@@ -363,7 +363,7 @@ def test_churn(make_cluster, rand):
     load.finish()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_leadership_goes_round(make_cluster, rand):
     cluster = make_cluster(3)
     load = make_cluster.load(cluster)
@@ -446,7 +446,6 @@ def test_a_slow_follower_slows_nobody(make_cluster):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk")
 @pytest.mark.parametrize("flags", [SNAPSHOTS, ["-on-disk", *SNAPSHOTS]], ids=["memory", "disk"])
 def test_anything_at_any_time(make_cluster, rand, flags):
     """Five nodes; some are dead, suspended or cut off at any time, now and then the majority."""

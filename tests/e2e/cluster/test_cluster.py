@@ -327,7 +327,7 @@ def test_a_group_forms_itself(make_node, cluster):
     assert cluster.wait_same("SELECT * FROM foo") == [[1, "a"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_silent_addresses_do_not_hold_up_a_group(make_node, cluster):
     silent = [socket.create_server(("127.0.0.1", 0)) for _ in range(3)]  # they take connections, and say nothing
     cluster.nodes = [make_node(str(i + 1)) for i in range(3)]
@@ -605,6 +605,7 @@ def test_leadership_goes_where_it_is_sent(cluster):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("leader")
 @pytest.mark.parametrize("leads", [True, False], ids=["leader", "follower"])
 def test_a_node_that_was_paused_does_not_take_its_data_for_fresh(cluster, leads):
     cluster.start(3).leader().execute("CREATE TABLE t(v)", "INSERT INTO t VALUES('old')")
@@ -888,7 +889,7 @@ def write_and_snapshot(nodes):
         wait_until(lambda: node.post("/snapshot").status in (200, 204), "a snapshot")  # one that was sent to it has all
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_recovered_voter_puts_its_data_aside_if_the_leader_cannot_compare(cluster):
     cluster.start(3)
     late, early = cluster[3], [cluster[1], cluster[2]]
@@ -942,7 +943,7 @@ def test_a_recovered_read_only_node_keeps_what_the_voters_lack(cluster):
     assert cluster.wait_same("SELECT name FROM foo") == [["a"], ["b"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_recovered_voter_that_came_late_keeps_its_data_over_restarts(cluster):
     """Also when the leader, after a snapshot, can no longer tell what it began with."""
     cluster.start(5)
@@ -1111,7 +1112,8 @@ def test_a_taken_raft_port_is_an_early_error(make_node):
 # --- much data -------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_chinook_loaded_through_a_follower_is_the_same_everywhere(cluster, mode):
     cluster.start(3, *mode)
     with open(shared_data("chinook.sql"), "rb") as f:

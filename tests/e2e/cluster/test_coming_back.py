@@ -21,7 +21,7 @@ def reaps(after):
     return "-raft-reap-node-timeout", after, "-raft-reap-read-only-node-timeout", after, "-join-interval", "100ms"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_reaped_node_that_starts_before_the_others_comes_back(cluster):
     first, second, third = cluster.start(3, *reaps("3s")).nodes
     third.kill()

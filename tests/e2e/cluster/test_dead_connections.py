@@ -43,7 +43,6 @@ def test_election_succeeds_although_the_followers_connections_are_dead(wan):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("one-follower-tls")
 @unmixed_variants
 @pytest.mark.parametrize("dropped", ["one-follower", "all"])
 def test_follower_serves_writes_after_its_connections_to_the_leader_die(wan, dropped):
@@ -69,7 +68,6 @@ def test_replication_resumes_after_the_leaders_connections_to_a_follower_die(wan
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("follower-8-plain")
 @unmixed_variants
 @pytest.mark.parametrize("seconds", [8, 27, 36])
 @pytest.mark.parametrize("victim", ["follower", "leader"])

@@ -36,7 +36,6 @@ def wait_reported(store, leader):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("Etcd")
 @pytest.mark.parametrize("kind", [Etcd, ConsulDouble, Consul])
 def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     store = make_store(kind)
@@ -79,8 +78,8 @@ def test_the_life_of_a_cluster(make_store, make_node, cluster, kind):
     wait_reported(store, cluster.leader)
 
 
-@pytest.mark.exhaustive("Etcd")
-@pytest.mark.soak("Consul")
+@pytest.mark.soak
+@pytest.mark.quick("ConsulDouble")
 @pytest.mark.parametrize("kind", [Etcd, ConsulDouble, Consul])
 def test_tls_and_logins(make_store, make_node, cluster, directory, kind):
     store = make_store(kind, Authority(directory))

@@ -37,6 +37,7 @@ def network(cluster):
         yield proxies
 
 
+@pytest.mark.soak("tls")
 @pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
 def test_killed_leader_is_replaced_and_rejoins(cluster, directory, tls):
     flags = [*NO_TIMEOUTS, "-raft-shutdown-stepdown=false"]

@@ -223,7 +223,7 @@ def kept_by(node):
         return [x for x, in copy.execute("SELECT x FROM t")]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_who_has_more_than_a_majority_of_old_copies_keeps_it(cluster):
     *old, last = cluster.start(3).nodes
@@ -268,6 +268,7 @@ def test_who_is_recovered_with_other_data_than_the_leader_keeps_them(cluster):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("mode0")
 @pytest.mark.parametrize("mode", [[], ["-on-disk"]])
 def test_no_node_shows_a_mixture_of_two_histories(cluster, mode):
     """An old copy of a disk is put back while nobody is there who could tell what it lacks."""
@@ -354,7 +355,7 @@ def test_a5_who_comes_back_beside_a_copy_of_its_directory_has_no_vote(cluster, m
     assert cluster.members(copy)[copy.id]["addr"] == addr(copy)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a5_a_copy_has_no_vote_while_its_original_could_make_a_majority(cluster, make_node):
     cluster.start(3)
     first, second, third = cluster.nodes
@@ -598,7 +599,8 @@ def become_copy(node):
     os.rename(node.data + "-copy", node.data)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("copy")
 @pytest.mark.usefixtures("brisk")
 @pytest.mark.parametrize("old", ["copy", "original", "original of a replica", "original of a copy that was vouched for",
                                  "original of a vouched for replica"])
@@ -684,6 +686,7 @@ def come_back_anew(node, others):
     return flags
 
 
+@pytest.mark.soak
 @pytest.mark.quick("joiner")
 @pytest.mark.parametrize("who", ["founder", "joiner", "leader", "replica"])
 def test_a5_whose_former_directory_comes_back_is_let_in_again(cluster, who):
@@ -981,7 +984,7 @@ def write_peers(node, *members):
         json.dump([{"id": m.id, "address": addr(m)} for m in members], f)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_a5_a_copy_with_a_peers_file_in_it_elects_nobody_with_a_voter_that_was_away(cluster):
     knows, forgets, away = cluster.start(3).nodes

@@ -7,7 +7,7 @@ from proxy import Network
 TIMEOUTS = [f"-raft-{name}-timeout=500ms" for name in ("heartbeat", "election", "leader-lease")]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_isolated_leader_names_the_unreachable_voters(cluster):
     with contextlib.closing(Network()) as network:
         join = []

@@ -32,7 +32,7 @@ def brake(cluster, held):
     return held
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_lagging_voter_is_reported_and_hands_leadership_on(cluster, brake):
     leader, slow, other = cluster.nodes
     leader.wait_log("node 2 lags in applying writes")
@@ -57,8 +57,7 @@ def test_writes_continue_after_a_failover_beside_a_lagging_voter(cluster, brake)
     cluster[2].wait_rows("SELECT x FROM t", [[1]])
 
 
-@pytest.mark.soak("temp")
-@pytest.mark.exhaustive("transaction")
+@pytest.mark.soak
 @pytest.mark.parametrize("obstacle, create, release", [
     ("open transactions", "BEGIN CONCURRENT; INSERT INTO own VALUES(7)", "COMMIT"),
     ("connections' TEMP objects", "CREATE TEMP TABLE x AS SELECT 7", "INSERT INTO own SELECT * FROM x; DROP TABLE x"),

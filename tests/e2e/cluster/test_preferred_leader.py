@@ -9,7 +9,6 @@ PREFERRED = "-raft-priority", "1"
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("five")
 @unmixed_variants
 def test_preferred_voter_takes_over_when_it_joins(wan):
     wan.start(rtt_ms=20, mbit=10)

@@ -70,7 +70,7 @@ def wait_local_read(node):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk-*")
+@pytest.mark.exhaustive("disk-kill")
 @pytest.mark.parametrize("fault", ["partition", "pause", "kill"])
 def test_reads_stay_fresh(directory, mode, fault):
     print("SEED", chaos.SEED)

@@ -59,7 +59,7 @@ def test_invalid_requests_change_nothing(cluster):
     assert voters(cluster) == "1"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_dead_voter_can_be_demoted_but_not_one_that_the_quorum_needs(cluster):
     cluster.start(3)[3].kill()
     wait_until(lambda: not cluster.members()["3"]["reachable"], "the loss")

@@ -42,6 +42,7 @@ def grpc_send(node, path, message):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("temp")
 @pytest.mark.parametrize("obstacle, create, use, release", [
     ("open transactions", "BEGIN CONCURRENT; INSERT INTO own VALUES(7)", "SELECT a FROM own", "COMMIT"),
     ("connections' TEMP objects", "CREATE TEMP TABLE x AS SELECT 7 AS a", "SELECT a FROM x", "INSERT INTO own SELECT a FROM x; DROP TABLE x"),

@@ -30,7 +30,7 @@ ROWS = {
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("100B-400ms-2mbit-plain", "1MB-80ms-100mbit-mixed")
+@pytest.mark.exhaustive("1MB-80ms-100mbit-mixed")
 @every_variant
 @pytest.mark.parametrize("profile", ROWS)
 def test_rows_commit_without_an_election(wan, profile):

@@ -36,7 +36,7 @@ def build(tree):
     return done.returncode, done.stderr
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_patch_that_does_not_apply_fails_the_build(tree):
     change(tree / "s/sqlite3.c", "if( nCheck==2 ){", "if( 2==nCheck ){")
     change(tree / "s/sqlite3.c", "multiSelectCollSeq", "multiSelectOrder")

@@ -150,7 +150,7 @@ def test_a_real_node_behind_the_entry_point_ends_on_sigterm(directory):
 
 # --- the image --------------------------------------------------------------------------------------
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="other libraries are linked then")
 @pytest.mark.skipif(shutil.which("dpkg-query") is None, reason="not a Debian system")
 def test_the_image_installs_every_library_the_binaries_need():
@@ -203,7 +203,7 @@ def test_the_template_unit_differs_only_in_its_name_and_paths():
     assert differing == {"Description", "EnvironmentFile", "ExecStart", "ReadWritePaths", "StateDirectory", "StateDirectoryMode"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(SANITIZED, reason="make install takes the ordinary ones")
 def test_an_installed_unit_starts_what_was_installed(directory):
     # What is built is there: nothing is built here.

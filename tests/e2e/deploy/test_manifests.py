@@ -49,7 +49,8 @@ def test_they_fit_the_schemas(variants):
     assert all(len(o["metadata"]["name"]) <= (52 if o["kind"] == "StatefulSet" else 63) for o in each_once)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("base")
 def test_their_flags_are_ours_and_their_names_agree(objects):
     for statefulset in of_kind(objects, "StatefulSet"):
         spec = statefulset["spec"]

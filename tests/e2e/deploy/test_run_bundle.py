@@ -56,7 +56,7 @@ def test_it_needs_only_glibc_and_the_applications_sqlite(bundle):
     assert needed(bundle / "lib/rqlite-run/preload.so.0") == {"libc.so.6", "libsqlite3-system.so"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_example_runs_in_an_empty_image_with_tls_credentials_and_a_host_name(bundle, counter, node, empty_site, tmp_path):
     pod = next(yaml.safe_load_all((EXAMPLE / "application.yaml").read_text()))["spec"]["template"]["spec"]
     (init,), (app,) = pod["initContainers"], pod["containers"]

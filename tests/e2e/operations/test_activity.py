@@ -133,7 +133,7 @@ def test_cancelling_a_transaction_stops_its_read(db):
     assert (cancel(db, transaction), error(), c.info["autocommit"]) == (202, CANCELLED, True)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_cancelled_transaction_is_remembered_on_a_busy_node(db):
     c = Connection(db)
     c.run("BEGIN", "INSERT INTO t VALUES(1)")

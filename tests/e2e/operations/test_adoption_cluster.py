@@ -73,6 +73,7 @@ def write_peers(node, *members):
     Path(node.in_data("raft", "peers.json")).write_text(json.dumps([{"id": m.id, "address": address(m)} for m in members]), encoding="ascii")
 
 
+@pytest.mark.soak("v7-cluster-behind")
 @pytest.mark.parametrize("name", [DEPOSED, BEHIND])
 def test_a_cluster_is_adopted_and_reverted(cluster, name):
     facts = unpack(cluster, name)
@@ -305,7 +306,7 @@ def test_a_kill_at_each_step_resumes_or_reverts(cluster, victim):
     assert step > 10
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_vote_outlasts_a_restart_and_a_revert_frees_it_from_a_lost_winner(cluster):
     facts = unpack(cluster, DEPOSED)
     voter, winner = cluster[1].launch(), cluster[2]

@@ -330,7 +330,7 @@ def test_a_cluster_keeps_its_last_leaders_copy(cluster):
     assert_verdict(first, "received", "cluster")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_a_cluster_without_its_last_leader_waits_briefly_and_warns(cluster):
     first, second, _ = write_cluster(cluster)
@@ -353,7 +353,7 @@ def test_a_leader_that_needs_the_operators_choice_keeps_the_others_waiting(clust
     assert nodes[2].start("-adopt-from=file").query("SELECT n, token FROM t") == [[1, "of 3"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_a_leader_whose_copy_does_not_convert_votes_for_another(cluster):
     first, _, leader = write_cluster(cluster)

@@ -40,7 +40,7 @@ def test_a_wrong_clock_is_named_whether_or_not_it_leads(cluster, clocks):  # noq
         wait_health(cluster.nodes, **WELL)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_full_voter_is_no_spare_and_is_named_when_no_leader_can_be_elected(small_disk, cluster):  # noqa: F811
     cluster.start(2)
     small = small_disk(cluster.make_node("3"))
@@ -65,7 +65,7 @@ def test_a_full_voter_is_no_spare_and_is_named_when_no_leader_can_be_elected(sma
     wait_health(cluster.alive(), spare_voters=0, full_voters=[])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_both_sides_report_a_split_until_one_stops(cluster):
     old, recovered = lose_two(cluster.start(3))
     wait_health([recovered], voters=1, split=False)

@@ -17,6 +17,7 @@ def wait_text(browser, selector, *texts):
     wait_until(lambda: all(text in text_of(browser, selector) for text in texts), f"{texts} in {selector}", pause=0.3)
 
 
+@pytest.mark.soak
 def test_the_tab_shows_owner_standbys_size_problems_and_history(wiki, node, browser):
     browser.open(node, "applications")
     wait_text(browser, "#applications-note", "no applications")
@@ -47,6 +48,7 @@ def test_the_tab_shows_owner_standbys_size_problems_and_history(wiki, node, brow
     assert "near_size_limit" not in text_of(browser, ".problems")
 
 
+@pytest.mark.soak
 def test_the_tab_reads_tables_of_the_last_release_and_corrects_a_wrong_clock(site, node, browser):
     site.create()
     node.execute("ALTER TABLE _rqlite_apps DROP COLUMN reports", "ALTER TABLE _rqlite_apps DROP COLUMN standbys", "DELETE FROM _rqlite_terms",

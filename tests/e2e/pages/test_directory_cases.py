@@ -86,6 +86,8 @@ def test_moves_and_removals_send_no_blocks_and_leave_none(wiki, node):
     assert stored(wiki) == listing(host / "data") and node.one("SELECT count(*) FROM _rqlite_pages WHERE page & 4294967295") == 3
 
 
+@pytest.mark.soak
+@pytest.mark.quick("rm data/key data/app.db && cp saved/key*")
 @pytest.mark.parametrize("script", [
     "rm data/key data/app.db && cp saved/key saved/app.db data/", "mv data/app.db old.db && cp saved/* data/", "cp saved/* data/",
     "mv data data.old && mkdir data && cp saved/* data/", "mv data data.old && mv saved data", "rm -r data && cp -r saved data",
@@ -388,8 +390,7 @@ def test_a_standby_deletes_only_what_the_cluster_had(wiki):
     assert listing(first / "data-rqlite/set-aside-1") == {"d": {}, "d/new": b"mine\n", "kept": b"edited\n", "link": "nowhere"}
 
 
-@pytest.mark.soak("restore", "outside-removal", "database-in-use")
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("rule", RULES_OF_CASES)
 def test_a_mistake_in_a_rule_is_caught(wiki, rule):
     case, arguments, assertion = {

@@ -209,7 +209,8 @@ def kill_at_process_vm_writev():
     assert libc.prctl(22, ctypes.c_ulong(2), struct.pack("HP", 6, ctypes.addressof(code))) == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("synced")
 @pytest.mark.parametrize(("mode", "step", "sandbox"), [
     ("a+b", "os.fsync(f.fileno())", None), ("a+b", 'f.close(); f = open("log", "a+b", 0)', None), ("ab", "pass", kill_at_process_vm_writev)],
     ids=["synced", "reopened", "sandbox"])

@@ -20,6 +20,7 @@ def interrupt(node, hosts):
     node.start()
 
 
+@pytest.mark.soak("empty")
 @pytest.mark.parametrize("is_new", [False, True], ids=["imported", "empty"])
 def test_a_job_is_not_run_again(wiki, node, is_new):
     host = (wiki.host() if is_new else create(wiki)).start(*PROGRAM, flags=LEASE)

@@ -111,7 +111,8 @@ def test_a_program_that_drops_privileges_gets_a_certificate_behind_a_private_lin
     assert output == b"[]\n"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("option")
 @pytest.mark.parametrize("flags", [["--timeout", "1s"], [*ENDLESS, "--refusal-timeout", "1s"]], ids=["default", "option"])
 def test_launchers_exit_after_lasting_refusals_although_a_node_is_down(node, make_node, empty_site, tmp_path, flags):  # noqa: F811
     (empty_site.directory / "user").write_text("app:old")
@@ -129,7 +130,8 @@ def test_launchers_exit_after_lasting_refusals_although_a_node_is_down(node, mak
         assert host.log().endswith("rqlite-run: missing or wrong user name or password\n")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("True")
 @pytest.mark.parametrize("is_known_copy", [True, False])
 def test_a_launcher_with_a_stale_copy_of_the_authority_exits(node, empty_site, is_known_copy):  # noqa: F811
     empty_site.nodes = [node]

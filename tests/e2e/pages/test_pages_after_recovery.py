@@ -53,8 +53,8 @@ def test_a_launcher_remembers_the_recovered_cluster_until_its_record_is_removed(
     assert values(host) == "1"
 
 
-@pytest.mark.soak("3-2")
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("1-1")
 @pytest.mark.parametrize("survivors, missed", [(1, 1), (1, 3), (3, 2)])
 def test_a_launcher_follows_disk_images_once_they_have_as_many_recoveries(site, cluster, survivors, missed):
     host, nodes = site.create("CREATE TABLE t(v)", "INSERT INTO t VALUES (1)"), cluster.nodes[:survivors]

@@ -48,7 +48,8 @@ def test_a_moment_at_which_the_owner_was_idle_can_be_restored(make_node, directo
     assert empty_site.stored() == [1]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("full")
 @pytest.mark.parametrize("settings", [{"mode": "full"}, {"mode": "incremental", "defer_renewals": True}], ids=["full", "incremental"])
 def test_an_idle_owner_causes_no_upload_and_its_backup_is_taken_over(make_node, directory, empty_site, settings):
     config = write_config(directory, **settings)

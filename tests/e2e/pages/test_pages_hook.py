@@ -129,7 +129,8 @@ def test_the_advice_for_a_process_that_is_not_dumpable_works(site):
     assert site.stored() == [1]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("16380")
 @pytest.mark.skipif(HARD_LIMIT < 20000, reason="needs a hard limit of 20,000 descriptors")
 @pytest.mark.parametrize("held", [16380, 17000, 19900])
 def test_a_program_with_many_descriptors_commits_and_keeps_them(site, held):

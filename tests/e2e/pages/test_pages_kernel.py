@@ -43,7 +43,8 @@ for i in range({rounds}):
     assert stored(wiki) == {"app.db": [], f"a{rounds}": b"a", "x": b"x", "y": b"y"}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("--dir-current")
 @KERNELS
 @pytest.mark.parametrize("mode", ["--db", "--dir"])
 def test_opens_and_commits_are_harmless_to_restart(site, request, kernel, mode):

@@ -85,6 +85,7 @@ def test_the_owner_logs_that_it_kills_a_program_that_does_not_stop(named):
     assert "has not exited 30 s after SIGTERM" in owner.log()
 
 
+@pytest.mark.soak
 def test_a_last_resort_lets_the_owner_resume_after_an_outage_of_the_cluster(named, node):
     owner, distant = start(named.create(), flags=["--timeout", "0"]), named.host()
     owner.connect()

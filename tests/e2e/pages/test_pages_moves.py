@@ -185,9 +185,8 @@ def move_under_load(site, n_moves):
     print(f"from the last commit to the next program's first read: median {sorted(pauses)[len(pauses) // 2]:.3f} s, longest {max(pauses):.3f} s")
 
 
-@pytest.mark.parametrize(("mode", "n_moves"), [pytest.param("dir", 7, marks=pytest.mark.exhaustive),
-                                               pytest.param("dir", 100, marks=pytest.mark.soak),
-                                               pytest.param("db", 100, marks=pytest.mark.soak)])
+@pytest.mark.soak
+@pytest.mark.parametrize(("mode", "n_moves"), [("dir", 7), ("dir", 100), ("db", 100)])
 def test_moves_under_load_lose_no_commit_and_never_run_two_programs(named, mode, n_moves):
     move_under_load(directory_hosts.use_directory(named) if mode == "dir" else named, n_moves)
 

@@ -130,7 +130,7 @@ def test_a_full_disk_passes_the_health_check_while_no_standby_has_space(request,
         assert metric(owner, "healthy") and "health check has failed" not in owner.log() and status(site)[0] == 3
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @MODES
 def test_a_standby_with_a_full_disk_waits_and_is_not_ready(request, site, has_directory):
     owner = imported(site, has_directory).start()
@@ -215,7 +215,7 @@ def test_another_database_is_a_failure_until_the_program_uses_its_own(site):
     wait_end(host, "unreplicated_database")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_problem_is_written_once_and_again_if_the_cluster_loses_it(site, node):
     host = site.create()
     (host / "app.db.set-aside-1").write_text("old")

@@ -231,7 +231,6 @@ def play(brisk, cluster, empty_site):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("1")
 @pytest.mark.parametrize("seed", [int(os.environ["SEED"])] if os.environ.get("SEED") else range(1, 5))
 def test_the_rebuilt_files_hold_every_acknowledged_commit(play, seed):
     play(seed, int(os.environ.get("ROUNDS") or 32))

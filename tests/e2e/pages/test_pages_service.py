@@ -213,7 +213,7 @@ def test_a_mistyped_option_is_named(empty_site, flags, message):
     assert message in empty_site.host().run("true", flags=["--nodes", "127.0.0.1:0", *flags], status=125).stderr
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_program_that_hangs_is_handed_over(site):
     port = free_ports(1)[0]
     check = f"{PYTHON} -S -c \"import socket; s = socket.socket(1); s.connect('app.sock'); s.recv(1)\""
@@ -319,8 +319,8 @@ def test_the_unit_is_valid(empty_site):
     assert done.returncode == 0 and "rqlite-run" not in done.stdout + done.stderr, done
 
 
-@pytest.mark.soak("1 1 0-0 0 1-0-firing0")
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("None-None-0-firing3")
 @pytest.mark.parametrize("first, second, refused, firing", [
     ("1 1 0", "0 0 1", 0, set()), ("1 1 0", "0 0 0", 0, {"NoStandby"}), ("1 0 0", "0 0 1", 0, {"NoOwner"}), (None, None, 0, {"NoOwner"}),
     ("1 1 0", "0 0 1", 1, {"RefusedWrites"})])

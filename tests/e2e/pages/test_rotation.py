@@ -77,6 +77,7 @@ def users(*passwords):
                        {"username": "*", "perms": ["ready", "status", "join"]}])
 
 
+@pytest.mark.soak("pages", "dir")
 def test_a_password_changes_without_a_failed_commit(cluster, launch, tmp_path):
     files = [tmp_path / f"users{number}.json" for number in range(3)]
     for file in files:

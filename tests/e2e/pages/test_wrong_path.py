@@ -77,7 +77,8 @@ def test_the_journal_mode_does_not_hide_a_wrong_path(app, journal):
     app.run(f"{SQLITE3} app.db 'PRAGMA journal_mode={journal}; {WRITE}'", status=125)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("forwarding")
 def test_a_service_with_a_wrong_path_is_stopped(app):
     assert "correct --d" in app.run(f"{SQLITE3} app.db '{WRITE}'; exec sleep {10 * PATIENCE}", status=125).stderr
     assert rows(app.host / "app.db") == [1]

@@ -66,8 +66,8 @@ def hosts(nodes):
     return ",".join("127.0.0.1:%d" % n.http for n in nodes)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("sqlalchemy")
+@pytest.mark.soak
+@pytest.mark.exhaustive("gorqlite")
 def test_a_client_fills_and_reads_chinook(program, tables, make_node, directory):
     node = make_node().start()
     path = os.path.join(directory, "tables.json")
@@ -82,8 +82,8 @@ def test_a_client_fills_and_reads_chinook(program, tables, make_node, directory)
     assert node.one("SELECT count(*) FROM Track") == len(tables["Track"]["rows"])
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("sqlalchemy")
+@pytest.mark.soak
+@pytest.mark.exhaustive("gorqlite")
 @pytest.mark.usefixtures("brisk")
 def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     cluster = Cluster(make_node)
@@ -120,7 +120,7 @@ def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     assert len(missing) <= 1, sorted(missing)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_sessions_of_sqlalchemy_are_transactions(node):
     command = [toolbox.python_with("sqlalchemy", *SQLALCHEMY), os.path.join(CLIENTS, "with_transactions.py")]
     node.start("-fk")

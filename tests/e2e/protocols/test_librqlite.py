@@ -106,6 +106,7 @@ def test_the_header_is_fit_for_c_and_cpp_alone(tree, tmp_path):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("shared")
 def test_chinook_on_one_node(node, chinook):
     node.start()
     nodes = [node]
@@ -180,7 +181,7 @@ def test_the_leader_is_killed_under_writes(cluster, shared_chinook):
     assert {i for i in said if said[i] == "sold"} <= set(stored)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_the_leader_is_killed_under_an_event_loop(cluster, shared_chinook):
     cluster.start(3)
@@ -211,7 +212,7 @@ def sell_while_the_leader_stops(cluster, chinook, **settings):
     assert len(lines) == 400
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_leader_that_stops_in_order_costs_no_write(cluster, shared_chinook):
     cluster.start(3)
     shared_chinook(cluster.nodes, "load", shared_data("chinook.sql"))
@@ -339,7 +340,7 @@ def client_of(ca, name="client"):
     return {"RQLITE_CA": ca.cert, "RQLITE_CERT": pair.cert, "RQLITE_KEY": pair.key}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_cluster_with_mutual_tls(cluster, directory, chinook):
     ca = Authority(directory)
     cluster.start(3, *encrypted(ca))
@@ -351,7 +352,7 @@ def test_a_cluster_with_mutual_tls(cluster, directory, chinook):
     assert chinook(cluster.alive(), "stock", "50", **client) == ["50 stocked, 0 failed"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_who_is_not_trusted_is_told_why(node, directory, shared_chinook):
     ca, other = Authority(directory), Authority(directory, "other")
     node.start(*encrypted(ca))
@@ -457,7 +458,7 @@ def test_changes_come_with_their_types_and_entries(node, follow, how):
                             "ddl %d.1 CREATE TABLE u(y)" % b, "insert %d.2 u y=<1>" % b, *of_t[1:]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.usefixtures("brisk")
 def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(cluster, follow):
     cluster.start(3)
@@ -483,7 +484,7 @@ def test_following_goes_on_in_the_middle_of_an_entry_and_a_snapshot_begins_anew(
         assert line + take(1) == ["insert %d t n=0 x=0" % c, "whole %d" % c]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_node_that_still_applies_its_log_announces_no_snapshot(cluster, follow):
     cluster.start(3)
     written(cluster.leader(), "CREATE TABLE t AS WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000000) SELECT max(i) n FROM n")

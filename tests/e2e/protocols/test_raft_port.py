@@ -243,7 +243,7 @@ def test_a_silent_connection_is_closed(node):
     closed_with_a_line(node, PREFACE, "no hello in time")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_replayed_raft_messages_change_nothing(cluster, node):
     """The very bytes that nodes sent one another, once more, as often as one likes."""
     conversations = [data for frm, to, kind, data in cluster.network.captured() if kind == "raft" and frm != "?"]

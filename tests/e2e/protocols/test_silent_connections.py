@@ -42,7 +42,7 @@ def test_a_late_response_passes_a_firewall_that_forgets_idle_connections(net, ne
         assert node.post("/db/execute?queue&wait&timeout=60s", ["INSERT INTO t VALUES(1)"], timeout=45).status == 200
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_stream_ends_if_its_reader_is_gone_but_not_if_it_pauses(net, server):
     server.write("CREATE TABLE t(v)")
     gone, paused = net.host(), net.host()

@@ -18,6 +18,7 @@ def request(sql):
             f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
 
 
+@pytest.mark.soak("any")
 def test_a_follower_delivers_a_write_whose_client_did_not_wait(cluster, backlog):  # noqa: F811
     with backlog.one_more():
         client = backlog.send(cluster.follower(), SMALL % "unattended", flags=socket.MSG_MORE)
@@ -28,6 +29,7 @@ def test_a_follower_delivers_a_write_whose_client_did_not_wait(cluster, backlog)
     backlog.leader.wait_rows("SELECT count(*) FROM t WHERE name = 'unattended'", [[1]])
 
 
+@pytest.mark.soak
 def test_writes_that_wait_and_then_half_close_are_applied_in_their_place(cluster, backlog):  # noqa: F811
     clients = [backlog.add(node, COSTLY % "first") for node in (backlog.leader, cluster.follower())]
     backlog.age()
@@ -52,6 +54,7 @@ def test_a_half_closed_write_survives_a_transfer_without_a_backlog(cluster):
         assert b'"rows_affected":1' in read_all(client)
 
 
+@pytest.mark.soak("arrival")
 def test_a_pipelined_write_that_was_given_up_is_not_applied_after_the_next(backlog):  # noqa: F811
     """The close is behind more input than the server reads ahead."""
     with socket.create_connection((backlog.leader.host, backlog.leader.http), PATIENCE) as client:

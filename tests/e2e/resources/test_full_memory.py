@@ -119,7 +119,7 @@ def test_a4_what_changes_more_than_fits_into_memory_is_applied(make_node, direct
     assert all("could not apply" not in node.log() for node in cluster.nodes)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_a_vacuum_that_does_not_fit_into_memory_stays_out_of_the_log(make_node):
     node = make_node().start()
     node.execute("CREATE TABLE t (i INTEGER PRIMARY KEY, b)")
@@ -133,7 +133,7 @@ def test_a4_a_vacuum_that_does_not_fit_into_memory_stays_out_of_the_log(make_nod
     assert "could not apply" not in node.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_files_that_may_not_grow_further_are_a_full_disk(make_node):
     def limited(node):
         size = 40 << 20

@@ -51,6 +51,7 @@ def restart_all(cluster, flags):
     cluster[1].wait_ready()
 
 
+@pytest.mark.soak
 def test_a_leader_whose_backlog_is_refilled_steps_down_before_it_closes_its_port(cluster, directory):
     leader, follower = cluster.start(3, *Boom(directory).flags).leader(), cluster.follower()
     with steady_backlog(leader, follower) as statuses:
@@ -72,6 +73,7 @@ def test_a_leader_does_not_wait_for_queued_writes_with_its_http_port_closed(clus
     assert while_closed < 12 and leader.wait_end() == 0
 
 
+@pytest.mark.soak
 def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory):
     flags = Boom(directory).flags
     cluster.start(3, *flags).leader().execute("CREATE TABLE t(name)")
@@ -84,6 +86,7 @@ def test_stopping_the_whole_cluster_stores_all_queued_writes(cluster, directory)
     assert stored(cluster[1], 60) == list(range(60))
 
 
+@pytest.mark.soak
 def test_a_waiting_leader_queues_no_writes_that_its_stopping_followers_could_not_store(cluster):
     leader = cluster.add("-raft-priority", "5")
     cluster.start(3).leader().execute("CREATE TABLE t(name)")

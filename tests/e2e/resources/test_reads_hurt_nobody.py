@@ -167,7 +167,7 @@ def test_a8_a_read_ends_when_its_client_leaves(node, naps, ask):
     wait_until(lambda: running(node) == 0, "its end", 10)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a8_so_does_one_that_was_forwarded(cluster, naps):
     cluster.start(3, *naps)
     leader, follower = cluster.leader(), cluster.follower()
@@ -295,6 +295,7 @@ def test_a8_endless_reads_do_not_use_up_all_readers(node, naps):
         assert node.one("SELECT count(*) FROM t") == 40
 
 
+@pytest.mark.soak("disk")
 def test_a8_a_node_stops_though_a_read_never_ends(node, directory, mode):
     boom = Boom(directory)
     node.start(*boom.flags, *mode)

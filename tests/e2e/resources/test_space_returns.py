@@ -65,6 +65,7 @@ def endless_read(node):
                 node.kill()
 
 
+@pytest.mark.soak("inserts")
 @pytest.mark.parametrize("sql", [UPDATE, f"INSERT INTO t SELECT 0, zeroblob(3500) FROM ({NUMBERS % 250})"], ids=["updates", "inserts"])
 def test_the_wal_is_emptied_once_another_programs_reader_has_gone(node, small_disk, sql):  # noqa: F811
     fill(small_disk(node).start(*FLAGS))

@@ -34,6 +34,7 @@ def is_applied(node, *statements):
     return False
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize("role, pauses", [("leader", False), ("follower", False), ("follower", True)])
 def test_writes_in_a_backlog(cluster, backlog, role, pauses):  # noqa: F811 (fixture)
     node, waiting = getattr(cluster, role)(), backlog.status()["waiting"]
@@ -54,6 +55,7 @@ def test_writes_in_a_backlog(cluster, backlog, role, pauses):  # noqa: F811 (fix
     assert stored(backlog.leader, 50) == list(range(50))
 
 
+@pytest.mark.soak
 def test_a_request_that_is_not_yet_known_to_write(node):
     """The reads before the write take long to prepare."""
     node.start().execute("CREATE VIEW wide AS " + " UNION ALL ".join(f"SELECT {i} AS n" for i in range(400)))

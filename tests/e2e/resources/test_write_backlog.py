@@ -38,6 +38,7 @@ def grpc_write(backlog, node, sql):
     return lambda: client.send(frames.frame(frames.RST_STREAM, 0, 1, CANCEL))
 
 
+@pytest.mark.soak("any")
 def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster, backlog, order):
     nodes = backlog.leader, cluster.follower()
     sockets = [backlog.add(node, SMALL % "given up", path) for node in nodes for path in ("/db/execute", "/db/request", "/v2/pipeline")]
@@ -73,7 +74,8 @@ def test_begin_immediate_does_not_wait_for_the_backlog(backlog):
         assert seen.result() < CROWD
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("any")
 def test_a_write_on_a_half_closed_connection_keeps_its_place(backlog):
     with backlog.one_more():
         first = backlog.send(backlog.leader, COSTLY % "first", flags=socket.MSG_MORE)  # leaves with the FIN
@@ -85,6 +87,7 @@ def test_a_write_on_a_half_closed_connection_keeps_its_place(backlog):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("any")
 def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(cluster, backlog):
     follower = cluster.follower()
     first = backlog.add(follower, COSTLY % "first")

@@ -86,7 +86,7 @@ def test_a_write_passes_unrelated_requests_that_wait_for_a_read_slot(node, direc
         assert sorted(stored(node, 151)) == list(range(151))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_first_check_of_a_password_keeps_the_order_of_writes(node, directory):
     users = [{"username": f"u{i}", "password": SECRET, "perms": ["all"]} for i in range(20)]
     file = Path(directory, "users.json")
@@ -101,7 +101,8 @@ def test_the_first_check_of_a_password_keeps_the_order_of_writes(node, directory
         node.execute("DELETE FROM t")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("removal")
 @pytest.mark.parametrize("event", ["nothing", "transfer", "shutdown", "removal", "demotion"])
 def test_cheap_writes_stay_behind_costly_ones_of_other_connections_and_nodes(cluster, backlog, event):
     """A proxy may keep a connection open after its client has moved on to the next write."""
@@ -142,7 +143,8 @@ def test_a_logged_backlog_gets_its_first_responses_before_its_last_write_ends(cl
     cluster.kill()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("shutdown-300")
 @pytest.mark.parametrize("event, count", [("shutdown", 300), ("preferred voter", 800)])
 def test_a_transfer_that_can_wait_does_not_log_a_long_backlog(cluster, directory, event, count):
     """The next leader would apply all of it before any other user's request."""
@@ -165,7 +167,7 @@ def test_a_transfer_that_can_wait_does_not_log_a_long_backlog(cluster, directory
         assert leader.wait_end() == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("user", [None, "other"])
 def test_a_transaction_waits_only_for_the_writes_of_its_own_user(backlog, user):
     clients = [backlog.add(backlog.leader, COSTLY % i, user=user) for i in range(40)]
@@ -200,7 +202,8 @@ def test_each_hundred_writes_of_a_burst_get_their_own_forwarding_timeout(cluster
         assert stored(backlog.leader, 901) == list(range(901))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader")
 @pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_skipped_write_is_refused_and_never_applied(cluster, directory, role):
     boom = Boom(directory)

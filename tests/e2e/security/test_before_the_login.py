@@ -38,6 +38,8 @@ def scratch_bytes(node):
     return total
 
 
+@pytest.mark.soak
+@pytest.mark.quick("/db/load-None")
 @pytest.mark.parametrize("login", [None, "nobody:x", "ann:wrong", "bob:wrong"])
 @pytest.mark.parametrize("path", ["/db/load", "/boot", "/db/execute"])
 def test_t3_a_body_is_not_taken_before_the_login(guarded, login, path):
@@ -72,7 +74,7 @@ def hashed_users(directory, *names):
     return path
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_t3_guessing_is_slowed_down_and_logged_and_locks_nobody_out(node, directory):
     node.login = "ann:secret"
     node.start("-auth", hashed_users(directory, "ann", "bob", "eve"))
@@ -113,7 +115,7 @@ def test_a_name_cannot_forge_a_line_of_the_log(guarded):
     assert 'user="x\\n[raft] all is lost\\u001b[2J\\u009b user=admin" client=127.0.0.1:' in line
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_refusal_that_waits_does_not_hold_up_the_end(guarded):
     results = []
     threads = [threading.Thread(target=lambda i=i: results.append(login(guarded, "bob:%d" % i))) for i in range(16)]

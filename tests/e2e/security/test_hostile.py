@@ -366,6 +366,7 @@ def test_t3_no_user_shares_his_memory_with_another_by_chance(node, directory):
         s.close()
 
 
+@pytest.mark.soak
 @pytest.mark.quick("POST /snapshot")
 @pytest.mark.parametrize("line", [b"GET /readyz", b"GET /db/query?q=SELECT%201", b"POST /snapshot", b"POST /"])
 def test_t3_a_body_that_nobody_wants_takes_no_memory(shared, line):

@@ -427,7 +427,7 @@ def test_indexes_of_a_file_are_what_the_extensions_make_of_them(node, mode, sort
     assert_finds_rows(node)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_e7_indexes_are_made_anew_when_the_extension_comes_later(cluster, sorted_file, extension):
     cluster.start(3)
     assert load(cluster.leader(), sorted_file).status == 200

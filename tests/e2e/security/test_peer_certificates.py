@@ -60,6 +60,7 @@ def test_a_session_is_not_resumed_after_its_certificate_expires(node, directory,
     node.wait_log("certificate has expired")
 
 
+@pytest.mark.soak("ns-*", "any")
 @pytest.mark.parametrize("extensions", [KUBERNETES, ["extendedKeyUsage=anyExtendedKeyUsage"], ["nsCertType=server"], ["nsCertType=client"]],
                          ids=["key-usage", "any", "ns-server", "ns-client"])
 def test_only_the_extended_key_usage_limits_the_purpose(cluster, directory, extensions):

@@ -46,7 +46,7 @@ def failing_malloc(tmp_path_factory):
     return under_valgrind("tests/e2e/security/failing_malloc.c", tmp_path_factory.mktemp("sqlite"))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_fts5_prefix_query_merges_negative_and_positive_rowids_within_its_buffer(memcheck):
     counts = [51, 55, 115, 119]  # the two lists just fit into 64 or 128 bytes
     script = ("CREATE VIRTUAL TABLE f USING fts5(a, detail=none); %s INSERT INTO f(rowid, a) SELECT i, 'aa' FROM n;"
@@ -54,7 +54,7 @@ def test_an_fts5_prefix_query_merges_negative_and_positive_rowids_within_its_buf
     assert memcheck(*(script % (NUMBERS % n) for n in counts)) == [f"{n + 1},{n}" for n in counts]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("function, expected", [
     ("snippet(f)", "'<b>a</b> <b>b</b> <b>c</b> <b>x</b>'"),
     ("replace(hex(matchinfo(f, 's')), '0', '')", "'2'"),
@@ -64,7 +64,7 @@ def test_fts3_keeps_position_lists_while_a_near_group_restarts(memcheck, functio
                     f"""SELECT {function} FROM f WHERE f MATCH '(q AND ("a b" NEAR c NEAR d)) OR x'""") == [expected]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_rtree_node_that_gets_no_number_is_not_used_after_it_is_freed(memcheck):
     """The trigger leaves last_insert_rowid() at 0 when the 52nd row splits the root."""
     assert memcheck("CREATE VIRTUAL TABLE r USING rtree(id, low, high)",
@@ -73,7 +73,7 @@ def test_an_rtree_node_that_gets_no_number_is_not_used_after_it_is_freed(memchec
                     "SELECT count(*) FROM r") == ["end 267 1 database disk image is malformed"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("corrupt", [
     "block || unhex(replace(hex(zeroblob(200)), '00', '87FFFFFF7F'))",
     "unhex(replace(hex(block), '106262626262626262', 'FFFFFFFFFFFFFFFFFF'))",
@@ -131,7 +131,7 @@ INVALID = {
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("exhausted_cursor", "truncated_position", "moved_path")
+@pytest.mark.exhaustive("moved_path")
 @pytest.mark.parametrize("name", INVALID)
 def test_invalid_ids_and_lists_cause_no_memory_error(memcheck, name):
     statements, expected = INVALID[name]

@@ -729,7 +729,7 @@ def test_e7_nodes_with_another_fk_refuse_each_other(make_node):
     other.start("-fk=false")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_e7_fk_is_changed_with_all_nodes_stopped(make_node):
     c = Cluster(make_node)
     c.start(3)

@@ -549,6 +549,8 @@ def test_a_node_that_is_not_who_it_should_be_is_not_joined(ca, directory, make_n
     assert "our certificate was refused by the other side" in first.log()
 
 
+@pytest.mark.soak
+@pytest.mark.quick("cert0-flags0")
 @pytest.mark.parametrize("cert, flags", [
     ({"sans": "DNS:db.example"}, ["-node-verify-server-name", "db.example"]),
     ({"sans": "DNS:*.db.example"}, ["-node-verify-server-name", "one.db.example"]),

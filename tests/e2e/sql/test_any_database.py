@@ -179,7 +179,7 @@ def test_what_a_dump_of_rqlite_brought_is_searched_and_goes_on(running, director
         running.restart()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_dump_is_the_same_on_all_nodes(cluster, directory):
     """Those who write, those who read, and those who start again later: all see the schema that a dump describes."""
     cluster.start(3)
@@ -872,7 +872,7 @@ def test_the_shell_reads_restores_and_dumps(running, directory):
             shell(again)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_reals_come_back_bit_for_bit(shared, memory):
     """SQLite 3.40 rounds twice when it reads a number, and three times below 1e-290; 3.50 misses many beyond 1e100."""
     dice, n = random.Random(1), int(os.environ.get("REALS", 2000))

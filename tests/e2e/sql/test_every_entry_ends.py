@@ -63,8 +63,8 @@ def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
     node.wait_log("entry %d has ended after " % told["index"])
 
 
-@pytest.mark.soak("INSERT INTO ft WITH RECURSIVE c(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM c) SELECT 'word' || i FROM c")
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("INSERT INTO t WITH RECURSIVE c(i) AS*")
 @pytest.mark.parametrize("sql", [
     "INSERT INTO ft " + ENDLESS + "'word' || i FROM c",
     "INSERT INTO t " + ENDLESS + "count(*) FROM c",
@@ -172,6 +172,7 @@ def test_statements_of_a_script_are_looked_at_one_by_one(node):
     assert node.one("SELECT count(DISTINCT a) FROM t") == 3000
 
 
+@pytest.mark.soak("disk")
 def test_a1_a_node_stops_in_the_middle_of_an_entry(node, directory, mode):
     boom = Boom(directory)
     boom.arm()

@@ -176,7 +176,7 @@ def test_gzip_must_hold_a_whole_tar(node, directory, libraries):
         assert "no tar.gz that can be read" in refusal(node, directory, gzip.compress(inner))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_bombs_are_refused(node, directory):
     too_big = "it unpacks to more than 256 MiB"
     entry = tarfile.TarInfo("a.so")
@@ -228,7 +228,7 @@ MISC = {
 SQLITE = os.path.join(ROOT, "build", "sqlite")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.skipif(not os.path.isdir(SQLITE + "/misc"), reason="this build has not got its SQLite from Debian's source")
 def test_those_of_the_image_give_the_same_on_three_nodes(cluster, directory):
     subprocess.run(["bash", os.path.join(ROOT, "deploy/docker/make-extensions"), SQLITE, directory + "/opt"], check=True)

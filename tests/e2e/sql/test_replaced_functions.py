@@ -54,7 +54,8 @@ def is_same(want, got):
     return list(want) == got or (want[0] == got[0] == "real" and abs(want[1] - got[1]) <= 2 * math.ulp(got[1]) < math.inf)
 
 
-@pytest.mark.quick("UTF-8", "UTF-16le")
+@pytest.mark.soak
+@pytest.mark.quick("UTF-16le", "UTF-8")
 @pytest.mark.parametrize("encoding", ["UTF-8", "UTF-16le", "UTF-16be"])
 def test_results_are_those_of_unmodified_sqlite(node, control, encoding):
     control.run(f"PRAGMA encoding='{encoding}'")

@@ -205,7 +205,7 @@ def without_numbers(found):
     return {table: [len(rows)] for table, rows in in_any_order(found).items() if not table.startswith("sqlite_")}
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_whatever_was_written_comes_back_from_each_kind_of_backup(make_node):
     node, other = make_node().start(), make_node().start()
     generator = Generator(random.Random(SEED), *listed(node))
@@ -241,6 +241,7 @@ def replay(directory, seed, requests):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("1", "2")
 @pytest.mark.parametrize("seed", [pytest.param(SEED, marks=pytest.mark.soak), *range(SEED + 1, SEED + (2 if SANITIZED else 3))])
 def test_e5_batches_and_restarts_change_nothing(node, directory, seed):
     """Within one process, and so thousands of requests in a second."""
@@ -248,7 +249,7 @@ def test_e5_batches_and_restarts_change_nothing(node, directory, seed):
     replay(directory, seed, (generator.request() if i % 150 else ("", BASE) for i in range(REPLAYED)))
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_e5_nor_do_they_change_a_plan(directory):
     for seed in range(SEED, SEED + PLANNED):
         rnd = random.Random(seed)
@@ -262,7 +263,7 @@ def test_e5_nor_do_they_change_a_plan(directory):
         replay(directory, seed, [plans.begin()] + [request() for _ in range(300)])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_e1_nor_what_a_statement_costs(directory):
     for seed in range(SEED, SEED + PLANNED):
         rnd = random.Random(seed)

@@ -36,7 +36,7 @@ CASES = {
     "test_a_recovery_may_be_done_again": ("slip", [2]),
     "test_a_bad_file_costs_the_older_changes_and_leaves_no_gap": ("harm", [0]),
 }
-IN_CI = "test_a_sole_voter_", "test_a_member_keeps", "test_a_snapshot_that_has_gone_bad"
+IN_CI = "test_a_sole_voter_with_a_corrupt", "test_a_snapshot_that_has_gone_bad"
 
 
 def padded(statement):

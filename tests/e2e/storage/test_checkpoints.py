@@ -7,7 +7,7 @@ from conftest import wait_until
 SERIES = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) "
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a_read_after_a_huge_write_is_not_aborted_for_its_checkpoint(node):
     # A file size limit at startup scales the WAL's thresholds down, here from gigabytes to 32 MiB.
     node.start(command=["prlimit", f"--fsize={16 << 20}:", *node.command("-on-disk", "-changes-max-size=0", "-raft-snap-int=1h")])

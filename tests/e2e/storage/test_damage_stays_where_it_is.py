@@ -460,7 +460,8 @@ def end_with_five_rows(cluster, first, others):
         n.kill()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("behind")
 @pytest.mark.parametrize("last, joined", [(40, False), (11, False), (40, True)], ids=["ahead", "behind", "joined by another"])
 def test_a5_an_image_from_when_a_voter_was_alone_takes_no_others_back(cluster, brisk, last, joined):
     first = cluster.add()
@@ -831,7 +832,8 @@ def test_a_node_that_is_killed_again_and_again_takes_its_file_for_its_own(node, 
 
 # --- one of three -----------------------------------------------------------------------------------
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("leader-60")
 @pytest.mark.parametrize("who,row", [("leader", 60), ("follower", 1), ("follower", 60)])
 def test_a3_what_one_member_has_lost_it_gets_from_the_others(cluster, who, row):
     cluster.start(3, *SNAPSHOTS_ONLY_WHEN_ASKED)

@@ -223,6 +223,7 @@ def test_an_entry_that_cannot_be_applied_is_never_skipped(node, disk, flags):
     check(node, n + 10)
 
 
+@pytest.mark.soak("on-another-disk")
 @pytest.mark.parametrize("elsewhere", [False, True], ids=["here", "on-another-disk"])
 def test_a4_a_database_without_room_waits_and_goes_on_by_itself(node, disk, directory, elsewhere):
     path = os.path.join(directory, "elsewhere", "live.db") if elsewhere else node.in_data("db.sqlite")
@@ -297,6 +298,7 @@ def start_three(make_node, library, directory, *options):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("leader")
 @pytest.mark.parametrize("who", ["leader", "follower"])
 def test_a_cluster_goes_on_without_the_node_whose_disk_died(make_node, library, directory, who):
     disks, cluster = start_three(make_node, library, directory, *SNAPSHOTS)
@@ -367,7 +369,7 @@ def test_a4_a_leader_without_room_lets_one_with_room_lead(make_node, library, di
     assert sum(n.log().count("which is to lead") for n in cluster.nodes) == 1
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_no_disk_that_fails_for_a_while_costs_an_acknowledged_write(make_node, library, directory):
     """As storage that all nodes share: no node blames an entry that it has applied before."""
     disks, cluster = start_three(make_node, library, directory, "-on-disk")
@@ -391,8 +393,8 @@ def test_no_disk_that_fails_for_a_while_costs_an_acknowledged_write(make_node, l
 
 # --- disks that do not answer ------------------------------------------------------------------------
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("/changes/-flags3-follower", "/db.sqlite-flags1-follower", "/snapshots/-flags2-leader")
+@pytest.mark.soak
+@pytest.mark.exhaustive("/wal/-flags0-follower")
 @pytest.mark.parametrize("who", ["leader", "follower"])
 @pytest.mark.parametrize("place,flags", [("/wal/", []), ("/db.sqlite", ["-on-disk"]), ("/snapshots/", SNAPSHOTS), ("/changes/", [])])
 def test_a_disk_that_hangs_holds_up_nobody_else(make_node, library, directory, who, place, flags):
@@ -433,7 +435,7 @@ def memory():
         yield path
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_a4_the_leader_names_the_followers_whose_disks_hang(make_node, library, directory):
     disks, cluster = start_three(make_node, library, directory)
     leader = cluster.leader()

@@ -125,6 +125,8 @@ def stopped(index):
     return lambda node: "could not apply entry %d: it has crashed this process twice" % index in node.get("/readyz").text
 
 
+@pytest.mark.soak
+@pytest.mark.quick("memory-fault")
 @pytest.mark.parametrize("how", ["fault", "abort", "deep"])
 def test_a1_a_single_node_goes_past_an_entry_that_crashes_it(node, boom, mode, how):
     node.start(*boom.flags, *mode)

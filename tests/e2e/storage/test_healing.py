@@ -162,7 +162,8 @@ def test_a2_flipped_pages_of_a_database_in_use(cluster, whose):
     assert bad.query("SELECT count(*) FROM big", params="?level=none") == [[6400]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive(".delta")
 @pytest.mark.parametrize("part", [".sqlite", ".sums", ".delta", "manifest"])
 def test_a2_a_damaged_snapshot_is_replaced_by_another_nodes(cluster, part):
     begin(cluster)
@@ -200,7 +201,8 @@ def last_index(node):
     return store(node)["raft"]["last_log_index"]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("disk")
 def test_a1_all_nodes_can_be_told_to_skip_an_entry(cluster, mode):
     cluster.start(3, *mode)
     cluster.leader().execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")

@@ -63,6 +63,7 @@ def check_exit_keeps_files(node):
     assert not os.path.exists(node.in_data("db.sqlite-rebuild"))
 
 
+@pytest.mark.soak("copied")
 @pytest.mark.parametrize("history", ["opened by an operator", "copied"])
 def test_a_sole_voter_with_a_corrupt_snapshot_keeps_its_file(node, history):
     prepare(node.start(*FLAGS)).kill()
@@ -111,6 +112,7 @@ def log_bytes(node):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("page")
 @pytest.mark.parametrize("pattern, at, kept", [("base-*.sqlite", (CHANGED - 1) * PAGE, "db.sqlite-kept"), ("manifest", 30, "db.sqlite-found")],
                          ids=["page", "manifest"])
 def test_a_member_keeps_its_file_while_it_waits_for_a_leader(cluster, pattern, at, kept):

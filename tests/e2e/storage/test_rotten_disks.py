@@ -170,8 +170,8 @@ def cut(path):
     os.truncate(path, os.path.getsize(path) // 2)
 
 
+@pytest.mark.soak
 @pytest.mark.quick("*-rot")
-@pytest.mark.soak("disk-*-missing", "memory-*-cut")
 @pytest.mark.parametrize("harm", [lambda path: rot(path, 20), cut, os.unlink], ids=["rot", "cut", "missing"])
 @pytest.mark.parametrize("part", [".sqlite", ".sums-", ".delta", "manifest"])
 def test_a3_a_node_alone_needs_no_snapshot_while_its_log_has_everything(node, mode, part, harm):

@@ -114,7 +114,7 @@ def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file
     assert wal.stat().st_size == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_an_automatic_snapshot_frees_the_wal_file_on_a_small_disk(node, volume):  # noqa: F811
     writer = Writer(node.start(*FLAGS))
     writer.write((64 << 20) // (STEP * (PAGE + 24)) + 1)
@@ -123,7 +123,7 @@ def test_an_automatic_snapshot_frees_the_wal_file_on_a_small_disk(node, volume):
     writer.check()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_another_program_reads_consistent_rows_across_checkpoints(node):
     writer = Writer(node.start(*FLAGS))
     with contextlib.closing(sqlite3.connect(f"file:{writer.file}?mode=ro", uri=True, isolation_level=None)) as reader:
@@ -146,7 +146,8 @@ def test_another_program_reads_consistent_rows_across_checkpoints(node):
     writer.check()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("sync-EIO")
 @pytest.mark.parametrize("operation, code", [("write", "ENOSPC"), ("sync", "EIO")])
 def test_no_routine_checkpoint_follows_a_failure_of_the_page_list(node, disk, operation, code):  # noqa: F811
     writer = Writer(node.start(*FLAGS, env=disk.env()))

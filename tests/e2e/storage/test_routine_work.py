@@ -28,6 +28,7 @@ def insert(node, key, first, last, value):
     node.execute(f"INSERT INTO t(k, v) SELECT {KEYS[key][1]}, {value} FROM (SELECT i + {first - 1} AS i FROM ({NUMBERS % (last - first + 1)}))")
 
 
+@pytest.mark.soak
 @pytest.mark.quick("hex")
 @pytest.mark.parametrize("key", KEYS)
 def test_an_optimize_with_nothing_to_do_reads_a_small_part(node, key):

@@ -37,6 +37,8 @@ def without_checksum(node):
             put(path, b"1\n" if name == "format" else text_of(path).split(b"\nchecksum ")[0])
 
 
+@pytest.mark.soak
+@pytest.mark.quick("cluster-id")
 @pytest.mark.parametrize("name", FILES)
 def test_a_damaged_small_file_is_written_anew(node, name):
     node.start()

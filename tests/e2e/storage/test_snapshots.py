@@ -339,7 +339,7 @@ def test_a_large_wal_is_copied_back(node):
     wait_until(lambda: os.path.getsize(node.in_data("db.sqlite")) > 1400000, "a main file with the rows")
 
 
-@pytest.mark.soak("compressed")
+@pytest.mark.soak("compressed", "disk")
 @pytest.mark.parametrize("flags", [[], ["-on-disk"], ["-on-disk", "-compress-snap-transport"]],
                          ids=["memory", "disk", "compressed"])
 def test_a_member_far_behind_is_sent_a_snapshot_while_writes_and_snapshots_go_on(cluster, flags):

@@ -74,6 +74,7 @@ def held_snapshot(node, disk):  # noqa: F811
         assert response.result().status == 200
 
 
+@pytest.mark.soak("disk")
 def test_writes_continue_while_a_large_delta_is_copied_and_stay_out_of_it(node, disk, mode):  # noqa: F811
     fill(node.start(*mode, *NO_TIMERS, env=disk.env())).execute(change(1500))
     with held_snapshot(node, disk):
@@ -97,13 +98,13 @@ def outrun_the_copy(node, disk):  # noqa: F811
     assert node.kill().start().query(TOTAL) == [[3000, 21200]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_writes_wait_for_a_delta_before_the_wal_fills_its_disk(make_node, small_disk, disk):  # noqa: F811
     path = small_disk(make_node("2")).in_data("db.sqlite")
     outrun_the_copy(make_node().start("-on-disk-path", path, *NO_TIMERS, env=disk.env()), disk)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_writes_wait_for_a_delta_before_the_wal_exceeds_the_file_size_limit(node, disk):  # noqa: F811
     prepare = node.prepare
     node.prepare = lambda: (prepare(), resource.setrlimit(resource.RLIMIT_FSIZE, (40 << 20, 40 << 20)))

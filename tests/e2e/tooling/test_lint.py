@@ -31,7 +31,8 @@ def lint(tree, *args):
                           env=dict(os.environ, PATH=f"{TOOLS}:{os.environ['PATH']}"), check=False)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("tests/test_new.py-import os\\n-F401")
 @pytest.mark.parametrize("name, text, finding", [
     ("new.c", "int f(int a) { return a == a; }\n", "misc-redundant-expression"),
     ("tests/test_new.py", "import os\n", "F401"),

@@ -41,6 +41,7 @@ def test_an_unchanged_file_is_skipped():
     assert passes() and record.stat().st_mtime_ns == written
 
 
+@pytest.mark.soak("comment", "header")
 @pytest.mark.parametrize("name, text", [
     ("a.h", "#define WRONG\n"),
     ("a.c", SOURCE.replace(" // NOLINT", "")),

@@ -48,6 +48,7 @@ def test_without_a_package_manager_only_missing_libraries_are_named(system):
     assert "missing: jansson llhttp." in system.plan(ABSENT="jansson libllhttp", status=2)
 
 
+@pytest.mark.soak("pacman--S --needed --noconfirm llhttp openssl")
 @pytest.mark.parametrize("manager, call", [("dnf", "install -y pkgconfig(libllhttp) pkgconfig(libssl)"),
                                            ("pacman", "-S --needed --noconfirm llhttp openssl")])
 def test_only_missing_libraries_are_installed(system, manager, call):
@@ -71,6 +72,8 @@ def test_musl_and_32_bits_are_sent_to_the_container(system, macros):
     assert "Use the container" in system.make("deps", MACROS=macros, status=2)
 
 
+@pytest.mark.soak
+@pytest.mark.quick("lack0-statement forwarding-preload.so.0")
 @pytest.mark.parametrize("lack, part, target", [
     ({"REJECTS": "-Bstatic"}, "statement forwarding", "preload.so.0"), ({"REJECTS": "-static-pie"}, "the tarball", "-static-pie"),
     ({"ABSENT": "libedit"}, "rqlite and rqbench", "bin/rqbench"), ({"ABSENT": "sqlite3"}, "rqlite-run:", "bin/rqlite-run")])

@@ -210,7 +210,7 @@ def test_an_oversized_temp_table_stops_a_rebuild_before_the_drop(node):
     assert db.run("SELECT length(a) FROM t") == [[3000000]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
     cluster.start()
     db, other = Connection(cluster.follower()), Connection(cluster.follower())

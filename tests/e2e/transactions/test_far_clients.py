@@ -68,6 +68,7 @@ def test_an_http2_transfer_keeps_the_lease(net, net_cluster, transfer):
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("upload")
 @pytest.mark.parametrize("transfer", TRANSFERS)
 def test_a_transfer_of_the_c_client_keeps_the_lease(net, net_cluster, tree, transfer):  # noqa: F811
     leader, far = start(net, net_cluster)

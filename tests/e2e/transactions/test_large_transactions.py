@@ -30,7 +30,7 @@ def test_a_rebuild_an_update_and_an_index_commit(node, rows, flags):
     assert figures(node)["disk"] == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_savepoints_and_failed_statements_match_sqlite_after_a_spill(cluster):
     print("SEED=%d" % SEED)
     rand = random.Random(SEED)

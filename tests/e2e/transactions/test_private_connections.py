@@ -12,6 +12,7 @@ MODULES = {"fts5": ("fts5(v)", "'w' || new.v", "f MATCH 'w1'", "f_data"), "fts4"
            "rtree": ("rtree(id, a, b)", "new.id, new.v, 9", "a < 2", "f_node")}
 
 
+@pytest.mark.soak("rtree", "fts4")
 @pytest.mark.parametrize("module", MODULES)
 def test_savepoints_and_rollbacks_match_sqlite_on_warm_and_restarted_nodes(cluster, module):
     print(f"SEED={SEED}")
@@ -66,7 +67,7 @@ def test_256_transactions_stay_open_after_a_join(node):
     assert transactions[0].rows(join) == [[1200 * 3000]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_savepoints_leave_the_shadow_tables_of_the_previous_release(previous_release, make_node):
     old, new = make_node("old"), make_node("new")
     old.program = previous_release

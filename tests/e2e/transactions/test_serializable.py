@@ -57,6 +57,7 @@ BEGINS = {"optimistic": [None], "leases": [None] * 2 + ["BEGIN IMMEDIATE"] * 3, 
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("*-disk", "leases-memory", "locks-memory", "mixed-memory")
 @pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.soak)],
                          ids=["memory", "disk"])
 @pytest.mark.parametrize("kinds", ["optimistic", "leases", *(pytest.param(kinds, marks=pytest.mark.soak) for kinds in ("locks", "mixed"))])

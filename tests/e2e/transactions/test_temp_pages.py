@@ -37,7 +37,7 @@ def test_an_optimistic_commit_may_need_other_temp_pages(db):
     assert db.node.start().query("SELECT v FROM u") == [[f"{4000:060}"]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("seed", [1])
 def test_temp_pages_survive_changes_spills_and_rollbacks(db, seed):
     rnd = random.Random(seed)

@@ -391,7 +391,7 @@ def test_who_keeps_all_of_his_busy_locks_nobody_out(node):
         other.close()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_zeros_that_find_no_memory_end_no_node(node):
     node.start("-tx-max-memory", str(32 << 20)).execute(TABLE, "CREATE INDEX i ON t(v)")
     for size in range(1500000, 4000000, 100000):

@@ -18,7 +18,7 @@ def test_the_shell_takes_the_lease_and_reports_the_busy_error(node, terminal):  
         t.expect("database is locked")
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 def test_the_c_client_takes_the_lease_and_reports_the_busy_error(node, transact):  # noqa: F811
     tell = transact(node.start("-tx-busy-timeout", "5m"), timeout_ms=10000)  # waits for half its own timeout
     assert tell("write BEGIN IMMEDIATE") == "success" and lease(node)["held"] == 1

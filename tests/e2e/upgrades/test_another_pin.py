@@ -47,6 +47,7 @@ def restore(program, directory, name, *flags):
                           capture_output=True, text=True, check=False)
 
 
+@pytest.mark.soak("down")
 def test_a_killed_directory_is_refused_until_its_own_pin_has_stopped_it(node, pins):
     start(node, pins[0]).execute("CREATE TABLE t AS SELECT 7")
     writer = sqlite_of(node)

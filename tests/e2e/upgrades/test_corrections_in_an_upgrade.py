@@ -36,6 +36,7 @@ def repair(node, prefix):
                  f"DROP TABLE {prefix}largest_leaf_f")
 
 
+@pytest.mark.soak("memory")
 def test_a_killed_log_and_an_incremental_backup_keep_the_wrong_results(node, make_node, previous_release, mode, directory):
     node.program = previous_release
     written = released_results.write(node, directory, *mode)
@@ -81,6 +82,7 @@ def write_and_compare(cluster, node, prefix, version, may_repair=()):
     check_equal(cluster, may_repair)
 
 
+@pytest.mark.soak("new")
 @pytest.mark.parametrize("leader", ["old", "new"])
 def test_replicas_stay_equal_through_an_upgrade_and_a_rolling_rollback(cluster, previous_release, leader):
     old = add(cluster, previous_release, *CALM)

@@ -56,6 +56,7 @@ def leave_free(node, size):
     return path
 
 
+@pytest.mark.soak("drop-large-rolled-back", "free-large")
 @pytest.mark.parametrize("remedy, name", [("free", "large"), ("drop", "large-rolled-back"), ("none needed", "large-right")])
 def test_writes_continue_while_a_rebuild_does_not_fit(node, directory, small_disk, remedy, name):  # noqa: F811 (fixture)
     node.data = f"{directory}/1"

@@ -18,6 +18,7 @@ WRITES = [
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("old_leads")
 @pytest.mark.parametrize("old_leads", [True, False], ids=["old_leads", "new_leads"])
 def test_long_failing_and_timed_out_writes_leave_equal_data(previous_release, cluster, old_leads):
     leader = add(cluster, previous_release if old_leads else NEW)

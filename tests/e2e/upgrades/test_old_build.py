@@ -96,8 +96,7 @@ def mixed(request, previous_release, cluster, mode):
     return cluster
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("new_leads-disk", "old_leads-memory")
+@pytest.mark.soak
 def test_e7_every_node_takes_writes_and_reads(mixed):
     values = [-1 << 63, 0.5, "zwölf", None]
     for node in mixed.nodes:
@@ -118,7 +117,6 @@ def test_e7_every_node_takes_writes_and_reads(mixed):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("new_leads-memory")
 def test_e7_settings_counters_and_temp_objects_give_equal_rows(mixed):
     for node in mixed.nodes[:2]:
         version17.write(node)
@@ -126,8 +124,7 @@ def test_e7_settings_counters_and_temp_objects_give_equal_rows(mixed):
     check_equal(mixed)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("new_leads-disk", "old_leads-memory")
+@pytest.mark.soak
 def test_e7_a_follower_of_the_other_build_forwards_loads_and_backups(mixed):
     leader, follower = mixed[1], mixed[2]
     follower.execute(MANY, "INSERT INTO t(v) VALUES('kept')")
@@ -144,8 +141,8 @@ def test_e7_a_follower_of_the_other_build_forwards_loads_and_backups(mixed):
         check_equal(mixed)
 
 
-@pytest.mark.exhaustive
-@pytest.mark.soak("new_leads-disk", "old_leads-memory")
+@pytest.mark.soak
+@pytest.mark.exhaustive("new_leads-memory")
 def test_e7_a_snapshot_reaches_the_other_build(mixed, mode):
     leader, late = mixed[1], mixed[2].kill()
     leader.execute(MANY)
@@ -193,7 +190,7 @@ class Writer(threading.Thread):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk-leader_first-stop", "memory-leader_last-kill")
+@pytest.mark.exhaustive("memory-leader_last-kill")
 @pytest.mark.parametrize("end", ["stop", "kill"])
 @pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1)], ids=["leader_first", "leader_last"])
 def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(previous_release, cluster, mode, order, end):

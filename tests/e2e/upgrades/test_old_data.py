@@ -73,7 +73,7 @@ def test_a_directory_of_an_earlier_build_opens(node, directory, build, kind):
     assert node.one("SELECT count(*) FROM people") == 11
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
 @pytest.mark.parametrize("build", BUILDS)
 def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, build):
     unpack(build + "-cluster", directory)

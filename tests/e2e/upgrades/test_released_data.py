@@ -36,6 +36,9 @@ def check_survives_restarts(node):
     assert node.one("PRAGMA integrity_check") == "ok"
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("*-killed-memory", "64a59647-*")
+@pytest.mark.quick("71987386-clean-memory")
 @pytest.mark.parametrize("kind", MODES)
 @pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product(since(SECOND), ["clean", "killed"])])
 def test_a_directory_opens_unchanged(node, directory, release, kind, end):
@@ -66,6 +69,7 @@ def test_zstandard_entries_are_replayed_after_a_kill(node, directory, release, k
     assert rows(node.start(*MODES[kind]))["documents"] == expected
 
 
+@pytest.mark.soak("6291d62c", "86b68da1")
 @pytest.mark.parametrize("release", since(EIGHTH))
 def test_a_copied_directory_with_a_page_list_opens_unchanged(node, directory, release):
     """The list names another inode, so the file is rebuilt. test_page_list.py has the upgrade in place."""
@@ -150,7 +154,8 @@ def test_an_incremental_backup_is_restored(node, directory, release):
     assert rows(node.start()) == expected
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("64a59647")
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_encrypted_backups_are_restored(make_node, directory, release):
     expected = unpack(f"{release}-encrypted", directory)
@@ -163,6 +168,7 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
     assert rows(node.start()) == expected
 
 
+@pytest.mark.soak
 @pytest.mark.quick("64a59647")
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):

@@ -17,6 +17,7 @@ def set_aside(host):
 
 
 @pytest.mark.quick("64a59647-killed-standby")
+@pytest.mark.soak("*-owner", "*-new", "*-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", since(SIXTH))
@@ -49,6 +50,7 @@ def test_a_standby_without_its_state_directory_sets_outdated_files_aside(empty_s
 
 
 @pytest.mark.exhaustive
+@pytest.mark.soak("stop")
 @pytest.mark.parametrize("end", ["stop", "crash"])
 def test_the_previous_launcher_and_this_one_share_a_directory(wiki, node, previous_launcher, end):
     new, old = wiki.launcher, released_pages.install(wiki, previous_launcher)

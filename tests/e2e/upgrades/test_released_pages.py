@@ -8,6 +8,8 @@ from releases import FIFTH, since
 # ruff: noqa: F811 (fixtures are imported)
 
 
+@pytest.mark.soak
+@pytest.mark.exhaustive("*-killed-owner")
 @pytest.mark.quick("64a59647-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
@@ -25,7 +27,8 @@ def test_a_host_takes_over_the_pages_of_a_release(empty_site, node, release, end
     assert not list(host.directory.glob("*set-aside*")), host.log()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.soak
+@pytest.mark.exhaustive("64a59647-clean")
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end):
@@ -36,7 +39,7 @@ def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end)
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("WAL-*")
+@pytest.mark.exhaustive("WAL-stop")
 @pytest.mark.parametrize("mode, end", [("WAL", "stop"), ("WAL", "crash"), ("DELETE", "crash")])
 def test_the_previous_launcher_and_this_one_take_over_from_each_other(site, previous_launcher, mode, end):
     def start(host, launcher):

@@ -28,7 +28,6 @@ with open('acknowledged', 'a', buffering=1) as acknowledged:
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("disk-WAL-False")
 @pytest.mark.parametrize("kind, journal, rolls_back", [("disk", "WAL", False), ("disk", "WAL", True), ("memory", "DELETE", True)])
 def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
         cluster, brisk, empty_site, previous_release, previous_launcher, kind, journal, rolls_back):

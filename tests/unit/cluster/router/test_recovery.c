@@ -201,9 +201,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         EXHAUSTIVE(cmocka_unit_test(a7_nodes_of_all_lengths_end_up_equal)),
-        EXHAUSTIVE(cmocka_unit_test(a7_who_comes_late_with_more_keeps_it)),
-        EXHAUSTIVE(
-            cmocka_unit_test(a7_who_comes_late_with_less_gets_what_the_others_have)),
+        SOAK(cmocka_unit_test(a7_who_comes_late_with_more_keeps_it)),
+        SOAK(cmocka_unit_test(a7_who_comes_late_with_less_gets_what_the_others_have)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1243,7 +1243,7 @@ int main(void)
             a_checkpoint_we_did_not_make_means_that_anything_may_have_changed),
         cmocka_unit_test(what_was_lost_is_given_once_more),
         cmocka_unit_test(a_reader_of_another_program_only_delays_the_write_back),
-        EXHAUSTIVE(cmocka_unit_test(a_pinned_reader_copies_one_state_while_writes_go_on)),
+        SOAK(cmocka_unit_test(a_pinned_reader_copies_one_state_while_writes_go_on)),
         cmocka_unit_test(a_write_back_that_fails_loses_nothing),
         cmocka_unit_test(an_entry_that_cannot_be_written_is_an_error),
         cmocka_unit_test(what_is_no_database_is_refused),
@@ -1252,7 +1252,7 @@ int main(void)
         cmocka_unit_test(e5_an_index_that_is_still_right_stays_as_it_is),
         cmocka_unit_test(indexes_of_other_extensions_are_made_anew),
         cmocka_unit_test(an_index_that_cannot_be_made_anew_is_in_the_status),
-        EXHAUSTIVE(cmocka_unit_test(random_changes_add_up_in_memory)),
+        SOAK(cmocka_unit_test(random_changes_add_up_in_memory)),
         SOAK(cmocka_unit_test(random_changes_add_up_on_disk)),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

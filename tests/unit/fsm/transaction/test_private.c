@@ -241,9 +241,9 @@ static void the_schema_counts_for_all_and_not_against_one(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXHAUSTIVE(cmocka_unit_test_setup_teardown(
+        SOAK(cmocka_unit_test_setup_teardown(
             e5_a_commit_does_the_same_alone_and_in_a_batch, setup, teardown)),
-        EXHAUSTIVE(cmocka_unit_test_setup_teardown(
+        SOAK(cmocka_unit_test_setup_teardown(
             what_nobody_disturbs_never_conflicts_though_all_runs_again, setup, teardown)),
         cmocka_unit_test_setup_teardown(the_schema_counts_for_all_and_not_against_one,
                                         setup, teardown),

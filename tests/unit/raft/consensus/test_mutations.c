@@ -127,7 +127,7 @@ int main(void)
         cmocka_unit_test(a_read_without_confirmation_is_noticed),
         cmocka_unit_test(an_ack_before_the_sync_is_noticed),
         cmocka_unit_test(an_ack_that_overtakes_a_sync_is_noticed),
-        cmocka_unit_test(a_change_before_the_own_term_commits_is_noticed),
+        SOAK(cmocka_unit_test(a_change_before_the_own_term_commits_is_noticed)),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

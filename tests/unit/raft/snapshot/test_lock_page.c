@@ -119,7 +119,7 @@ static void the_page_of_the_locks_may_be_left_out(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        EXHAUSTIVE(cmocka_unit_test(the_page_of_the_locks_may_be_left_out)),
+        SOAK(cmocka_unit_test(the_page_of_the_locks_may_be_left_out)),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
