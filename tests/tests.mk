@@ -11,7 +11,7 @@ PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-ve
 
 test: deps-test ## install dependencies, build, run the quick tier (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
-test-exhaustive: deps-exhaustive ## what `make test` leaves out: exhaustive and mixed-version cases, fuzzing, mutants (T=name)
+test-exhaustive: deps-exhaustive ## what `make test` leaves out: exhaustive and mixed-version cases, mutants (T=name)
 	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
 test-release: deps-exhaustive ## the checks of a release that have not yet passed on this commit (PARTS=names or status; T=name)
 	@T="$(T)" bash tests/lib/run-release $(PARTS)
@@ -63,7 +63,8 @@ UNIT_QUICK := $(shell grep -LE 'include "(core/.*|.*sim|.*faulty_io)\.c"' $(UNIT
 UNIT_FLAGS := -O0 -U_FORTIFY_SOURCE $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
     stringop-overflow stringop-overread stringop-truncation array-bounds nonnull clobbered use-after-free dangling-pointer)
 $(patsubst %.c,build/release/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += $(UNIT_FLAGS)
-unit-build: $(SQLITE_LIB) $(UNIT_BIN)
+UNIT_SKIPPED := $(if $(SELECTION),$(shell sed -nE 's,^skip (unit/[a-z]+/)\*$$,$(BUILD)/tests/\1%,p' tests/$(SELECTION)))
+unit-build: $(SQLITE_LIB) $(filter-out $(UNIT_SKIPPED),$(UNIT_BIN))
 unit: unit-build ## run the unit tests (T=name)
 	@VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-unit
 

@@ -31,7 +31,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [.ci/run, make test-release PARTS="seeds asan tsan", make test-soak]
+        command: [.ci/run, make test-release PARTS="seeds fuzz asan tsan", make test-soak]
         image: ["debian:13"]
         include:
           - command: make test-release PARTS="sqlite archives pgo"

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.exhaustive
 MAKEFILE = """
 test-dist: ; @test -z "$$BROKEN"
 test-clients: ; @echo "$(CLIENT_TESTS)" >>build/files
-all unit-build build/release/tests/sim/sim build/release/tests/sim/sim-mutants asan tsan: ; @true
+all unit-build build/release/tests/sim/sim build/release/tests/sim/sim-mutants asan tsan fuzz: ; @true
 deps-pgo deps-packaging test-sqlite test-pgo-golden test-released-clients: ; @true
 """
 
