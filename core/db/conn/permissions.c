@@ -37,10 +37,10 @@ static const char *const modules[] = {"fts3",      "fts3tokenize", "fts4",    "f
                                       "fts5",      "fts5vocab",    "geopoly", "rtree",
                                       "rtree_i32", "vec0",         NULL};
 
-/* Of SQLite and of common extensions: they run SQL, or read files. */
-static const char *const unchecked_functions[] = {
-    "define",     "eval",       "fileio_read", "readfile", "rtreecheck",
-    "sha1_query", "sha3_query", "undefine",    NULL};
+/* SQLite's own function that reads tables, and those of common extensions that read files or
+ * define functions. No function of an extension may use tables. */
+static const char *const unchecked_functions[] = {"define",     "fileio_read", "readfile",
+                                                  "rtreecheck", "undefine",    NULL};
 
 static bool permissions_lists(const char *const *list, const char *name)
 {
@@ -97,6 +97,22 @@ static const char *permissions_refuse_feature(struct db_permissions *p, const ch
     return p->refusal;
 }
 
+static const char *permissions_refuse_setting(struct db_permissions *p, const char *name)
+{
+    snprintf(p->refusal, sizeof p->refusal,
+             "not authorized: this connection's %s could change a view, trigger or "
+             "constraint that limits this user; use the cluster's setting",
+             name);
+    return p->refusal;
+}
+
+static bool permissions_setting_differs(struct db_conn *c, const char *name,
+                                        const char *value)
+{
+    return c->overlay &&
+           c->permissions.cluster_value(c, conn_settings_find(name)) != (*value == '1');
+}
+
 static const char *permissions_decide(struct db_conn *c, enum access_kind kind,
                                       const char *name, const char *argument)
 {
@@ -111,6 +127,10 @@ static const char *permissions_decide(struct db_conn *c, enum access_kind kind,
     case ACCESS_FUNCTION:
         if (!permissions_lists(unchecked_functions, name)) return NULL;
         return permissions_refuse_feature(p, "function", name, "execute");
+    case ACCESS_FUNCTION_SQL:
+        return permissions_refuse_feature(p, "the SQL of function", name, "execute");
+    case ACCESS_STORED_FUNCTION:
+        return permissions_refuse_feature(p, "storing a call of", name, "execute");
     case ACCESS_TABLE_FUNCTION:
         if (permissions_allow_table_function(c, name)) return NULL;
         return permissions_refuse_feature(p, "table", name, "query");
@@ -122,6 +142,15 @@ static const char *permissions_decide(struct db_conn *c, enum access_kind kind,
             permissions_allow_pragma(c, name, argument))
             return NULL;
         return permissions_refuse_feature(p, "PRAGMA", name, "execute");
+    case ACCESS_SETTING:
+        if (!permissions_setting_differs(c, name, argument)) return NULL;
+        return permissions_refuse_setting(p, name);
+    case ACCESS_BLOB_MATCHING:
+        if (!(c->overlay & CONN_LIKE_SKIPS_BLOBS)) return NULL;
+        return permissions_refuse_setting(p, name);
+    case ACCESS_TIME_ZONE:
+        if (!(c->overlay & CONN_IGNORES_ZONE)) return NULL;
+        return permissions_refuse_setting(p, name);
     case ACCESS_STATEMENT: break;
     }
     return permissions_refuse_feature(p, "statement", name, "execute");

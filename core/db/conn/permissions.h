@@ -13,6 +13,7 @@
 #ifndef CORE_DB_CONN_PERMISSIONS_H
 #define CORE_DB_CONN_PERMISSIONS_H
 
+#include "core/base/conn_settings.h"
 #include "core/db/sql/access.h"
 
 struct db_conn;
@@ -20,6 +21,7 @@ struct db_conn;
 struct db_permissions {
     struct access_policy policy;
     const char *grants; /* borrowed (core/base/grants.h); NULL: no limits */
+    int (*cluster_value)(struct db_conn *c, enum conn_setting which); /* the engine's */
     char refusal[512];
 };
 

@@ -192,6 +192,14 @@ static bool call_add_offset(struct call_table *t, time_t *seconds, int64_t perio
     return true;
 }
 
+/* The check that keeps a limited user's zone out of views and triggers relies on that flag. */
+static int call_use_zone(struct call_table *t, const struct db_conn *c)
+{
+    if (c->permissions.grants && !(c->overlay & CONN_IGNORES_ZONE)) return SQLITE_MISUSE;
+    zone_table = t;
+    return SQLITE_OK;
+}
+
 bool call_table_localize(time_t *seconds, const struct zone *otherwise)
 {
     if (zone_table) return call_add_offset(zone_table, seconds, DAY_S);
@@ -305,7 +313,7 @@ int call_table_begin(struct call_table *t, struct db_stepper *step, struct db_st
         if (call_offers(p, NUMBERED))
             t->numbered = true;
         else if (call_offers(p, UTC_OFFSET))
-            zone_table = t;
+            rc = call_use_zone(t, c);
         else if (strcmp(p->name, CALL_FUNCTION) == 0)
             rc = call_register(c, &p->value);
         else if (strcmp(p->name, CALL_RESULT) == 0)

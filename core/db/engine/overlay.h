@@ -15,6 +15,9 @@
 #include "core/base/conn_settings.h"
 #include "core/db/conn/conn.h"
 
+/* The value that applies to a connection that has not set its own. */
+int overlay_cluster_value(struct db_conn *c, enum conn_setting which);
+
 /* Whether overlay_apply() would change SQLite's state. No transaction may be open then. */
 bool overlay_differs(struct db_conn *c, uint64_t settings);
 /* 0 restores the cluster's settings. Sets c->dirty if only reopening can undo the change.

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Reports what a limited user's statement accesses, while SQLite prepares it (sqlite/access.c).
+ * Reports what a limited user's statement accesses, while SQLite prepares it (sqlite/access*.c).
  *
  * SQLite's authorizer misses some reads, and cannot tell a view from a common table expression.
  * These reports leave out TEMP objects, and whatever runs with the rights of the schema: views
@@ -22,9 +22,15 @@ enum access_kind {
     ACCESS_EXECUTE,
     ACCESS_SCHEMA,
     ACCESS_FUNCTION,
+    ACCESS_FUNCTION_SQL,    /* an extension's function has tried to use the database */
+    ACCESS_STORED_FUNCTION, /* a new schema object calls one that might */
     ACCESS_TABLE_FUNCTION,
-    ACCESS_MODULE,   /* of a new virtual table */
-    ACCESS_PRAGMA,   /* the only kind with an argument, which may be NULL */
+    ACCESS_MODULE, /* of a new virtual table */
+    ACCESS_PRAGMA, /* with its argument, which may be NULL */
+    /* What runs with the rights of the schema depends on: */
+    ACCESS_SETTING,       /* a PRAGMA, whose current value "0" or "1" is the argument */
+    ACCESS_BLOB_MATCHING, /* whether LIKE and GLOB match a BLOB */
+    ACCESS_TIME_ZONE,
     ACCESS_STATEMENT /* one that concerns the whole database, by its keyword */
 };
 
@@ -34,7 +40,7 @@ struct access_policy {
                           const char *name, const char *argument);
 };
 
-/* The policy is borrowed until the next call. NULL permits everything. */
+/* While no statement runs. The policy is borrowed until the next call. NULL permits everything. */
 void access_set_policy(struct sqlite3 *db, struct access_policy *policy);
 
 #endif

@@ -13,6 +13,7 @@ void sqlite3AddCheckConstraint(Parse *parse, Expr *check, const char *start,
     Btree *b = parse->db->aDb[parse->db->init.iDb].pBt;
     u16 was = b ? b->pBt->btsFlags : 0;
 
+    access_stored_expression(parse, check);
     if (b) b->pBt->btsFlags &= (u16)~BTS_READ_ONLY;
     plain_sqlite3AddCheckConstraint(parse, check, start, end);
     if (b) b->pBt->btsFlags = was;

@@ -13,6 +13,7 @@ static _Thread_local struct {
 
 SQLITE_PRIVATE int sqlite3BtreeBeginTrans(Btree *tree, int write, int *schema_version)
 {
+    if (tree->db->limited_call) return access_refuse_call(tree->db);
     if (!write || tree != extension_guard.tree)
         return plain_sqlite3BtreeBeginTrans(tree, write, schema_version);
     extension_guard.refused = true;
