@@ -34,6 +34,15 @@ def test_a_full_disk_fails_the_query_before_its_first_row(node, monkeypatch):
         assert db.execute("SELECT 1").fetchall() == [(1,)]
 
 
+def test_without_a_writable_directory_the_result_is_streamed(node, monkeypatch, tmp_path):
+    monkeypatch.setattr(tempfile, "tempdir", None)
+    monkeypatch.setattr(tempfile, "_candidate_tempdir_list", lambda: [str(tmp_path / "absent")])
+    with closing(rqlited.connect(hosts(node.start()))) as db:
+        cursor = spooling(db).execute(LARGE.format("i"))
+        assert db.execute("SELECT 1").fetchall() == [(1,)]
+        assert [number for number, _ in cursor] == list(range(1, 2001))
+
+
 @pytest.mark.parametrize("options", [{"yield_per": 10}, {"isolation_level": "AUTOCOMMIT"}], ids=lambda options: next(iter(options)))
 def test_a_result_of_sqlalchemy_outlasts_its_stream(node, options):
     engine = sa.create_engine("rqlited://" + hosts(node.start()))

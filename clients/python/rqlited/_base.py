@@ -12,6 +12,7 @@ from ._functions import Functions
 from ._remote import Remote
 from ._reply import Reader, Reply, check
 from ._session import Session
+from ._spool import can_spool
 from ._transport import T, Transport, backoff
 
 RowFactory = Callable[[Any, Any], Any]
@@ -173,7 +174,7 @@ class BaseCursor:
         try:
             connection._remote.interrupted = False
             reply = await connection._session.execute(statement, request, self.stream)
-            if reply.call and self.spool:
+            if reply.call and self.spool and can_spool():
                 await reply.spool()
                 await connection._remote.catch_up()
             counters = connection._remote.connection

@@ -11,6 +11,15 @@ from typing import IO, Any, Iterable
 _BATCHES_IN_MEMORY = 64  # about 4 MiB
 
 
+def can_spool() -> bool:
+    """False if no temporary directory is writable, as in a read-only container."""
+    try:
+        tempfile.gettempdir()
+    except FileNotFoundError:
+        return False
+    return True
+
+
 def _failure(error: OSError) -> sqlite3.OperationalError:
     return sqlite3.OperationalError(f"cannot buffer the result in a temporary file: {error}; free disk space, or set TMPDIR")
 
