@@ -9,7 +9,7 @@ from datetime import date, datetime, timedelta
 from datetime import timezone as fixed
 from decimal import Decimal
 
-from beside_file import assert_same, connections, fetch, outcome, stored
+from beside_file import STORED_ZONE, assert_same, connections, fetch, outcome, stored
 from django.conf import settings
 from django.core.management.color import no_style
 from django.db import DataError, NotSupportedError, OperationalError, models
@@ -79,12 +79,21 @@ def check_dates():
                                               Q(at__quarter=2, at__hour__gte=12)).values_list("pk"), zone)
             same(lambda orders: orders.values(month=functions.TruncMonth("at")).annotate(Count("pk")).order_by("month"), zone)
 
+    for value in -1, 5, 1.5, "Jan 5 2023", "1/5/2023 9:00:00":
+        for alias in connections:
+            fetch(alias, "UPDATE shop_order SET at = %s, day = %s, time = '9:00 AM' WHERE id = 1", value, value)
+        same(lambda orders: orders.filter(pk=1).values_list("at__year", "at__date", "day__month", "time__hour"), value)
+
     for text in "2023-1-05 10:00:00", "2023-01-5 10:00:00", "2023-01-05 9:00:00", "2023-01-05 10:00:5.25":
-        fetch("default", "UPDATE shop_order SET at = %s, day = '2023-1-5', time = '9:00:00' WHERE id = 1", text)
+        for alias in connections:
+            fetch(alias, "UPDATE shop_order SET at = %s, day = '2023-1-5', time = '9:00:00' WHERE id = 1", text)
         for zone in "UTC", "Europe/Berlin":
             with timezone.override(zone):
                 for lookup in *naive, *zoned:
-                    assert outcome(list, Order.objects.filter(pk=1).values_list(lookup)) is OperationalError, (text, zone, lookup)
+                    query = Order.objects.filter(pk=1).values_list(lookup)
+                    if (ours := outcome(list, query)) is not OperationalError:
+                        # Another stored zone may call Django's function. Without one, a time is truncated without its date.
+                        assert STORED_ZONE != "UTC" and ours == list(query.using("file")) != [(None,)], (text, zone, lookup)
 
 
 def check_durations():
