@@ -68,6 +68,17 @@ static bool pb_store(void *to, ProtobufCType type, struct pb_field f, const uint
     return wire == WIRE_VARINT;
 }
 
+/* Fields are sorted, and few numbers are reserved. id is not 0. */
+static const ProtobufCFieldDescriptor *
+pb_find_field(const ProtobufCMessageDescriptor *type, uint64_t id)
+{
+    if (id <= type->n_fields && type->fields[id - 1].id == id)
+        return &type->fields[id - 1];
+    for (size_t i = type->n_fields; i-- > 0;)
+        if (type->fields[i].id == id) return &type->fields[i];
+    return NULL;
+}
+
 /* A failed allocation may show only in the arena. */
 static void *pb_decode(const ProtobufCMessageDescriptor *type, const uint8_t *p,
                        const uint8_t *end, struct arena *a, unsigned depth)
@@ -80,8 +91,9 @@ static void *pb_decode(const ProtobufCMessageDescriptor *type, const uint8_t *p,
     for (uint64_t id = 0; p != end;) {
         if (!pb_next(&f, &p, end) || f.tag >> 3 <= id) return NULL;
         id = f.tag >> 3;
-        if (id > type->n_fields || type->fields[id - 1].id != id) return NULL;
-        const ProtobufCFieldDescriptor *d = &type->fields[id - 1];
+        const ProtobufCFieldDescriptor *d = pb_find_field(type, id);
+
+        if (!d) return NULL;
         void *to = m + d->offset, *quantifier = m + d->quantifier_offset;
         size_t n = 1;
 
