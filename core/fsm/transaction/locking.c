@@ -33,6 +33,7 @@ struct locking {
     uint64_t settings; /* private_settings() at its start */
     bool heartbeats;
     bool takes_locks; /* it has written, or read FOR UPDATE */
+    bool has_nowait;  /* a statement of the running request has that hint */
     bool is_stale;    /* the private database has run statements that the record lacks */
     uint64_t replayed_steps;
     size_t lock_bytes, counted_bytes;
@@ -43,19 +44,14 @@ struct withheld {
     size_t max_bytes;
 };
 
-static enum sql_lock_hint locking_strongest_hint(const struct visit *v)
+static bool locking_has_hint(const struct visit *v)
 {
     const struct db_stmt *first = v->req->stmts + v->o.first;
-    enum sql_lock_hint strongest = SQL_NO_HINT;
 
-    for (const struct db_stmt *s = first; s < first + v->o.n; s++) {
-        enum sql_lock_hint hint = order_repeats_sql(v->req, s)
-                                      ? SQL_NO_HINT
-                                      : sql_lock_hint(s->sql, s->sql + s->sql_len);
-
-        if (hint > strongest) strongest = hint;
-    }
-    return strongest;
+    for (const struct db_stmt *s = first; s < first + v->o.n; s++)
+        if (!order_repeats_sql(v->req, s) && sql_lock_hint(s->sql, s->sql + s->sql_len))
+            return true;
+    return false;
 }
 
 /* --- a transaction ------------------------------------------------------------------ */
@@ -178,6 +174,7 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
         v->run.counts = false;
         return ERR_OK;
     }
+    v->t->locking->has_nowait |= hint == SQL_NOWAIT;
     f->for_update = hint != SQL_NO_HINT;
     footprint_record(f);
     enum err e = serve_step(v, in, how);
@@ -205,6 +202,7 @@ static enum err locking_run(struct visit *v, struct withheld *w, bool is_first)
     results_writer_fini(&w->writer);
     locking_withhold(v, w);
     v->n_steps = v->run.began_ns = 0;
+    v->t->locking->has_nowait = false;
     if (v->o.end == ORDER_COMMIT) {
         v->run.sink = &w->writer.sink;
         (void)serve_statements(v);
@@ -225,14 +223,13 @@ static enum err locking_run(struct visit *v, struct withheld *w, bool is_first)
 static struct row_locks_outcome locking_acquire(struct visit *v)
 {
     struct transaction *t = v->t;
-    const bool nowait = !v->refuses_nowait && locking_strongest_hint(v) == SQL_NOWAIT;
     const struct lock_request request = {
         .footprint = &t->locking->footprint,
         .base = private_base(t->db),
         .until_ms = v->c->locks_until_ms
                         ? v->c->locks_until_ms
                         : v->now->ms + lease_busy_ms(t->all->o.lease, v->c),
-        .nowait = nowait};
+        .nowait = t->locking->has_nowait};
     const struct row_locks_outcome outcome =
         row_locks_acquire(t->all->locks, &t->locking->locker, &request);
 
@@ -345,7 +342,7 @@ bool locking_withholds(const struct visit *v)
     if (v->o.end != ORDER_GOES_ON || v->req->describes) return false;
     /* A client that cannot write must not delay writers. */
     return v->t->locking->takes_locks ||
-           (!(v->o.how & HOW_READS_ONLY) && (!v->o.queries || locking_strongest_hint(v)));
+           (!(v->o.how & HOW_READS_ONLY) && (!v->o.queries || locking_has_hint(v)));
 }
 
 static enum err locking_deliver(struct visit *v, struct results_writer *w)

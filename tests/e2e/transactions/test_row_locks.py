@@ -72,6 +72,8 @@ PAIRS = [  # the holder's statement, another one, and whether that waits
     (add(1), read(1) + LOCK, True),
     (add(1), "/*for  update*/" + read(1), True),
     (add(1), read(1) + f" AND '{LOCK}' != ''", False),
+    (add(1), f"SELECT v AS [{LOCK}], v / 2 AS \"{LOCK}\" FROM t WHERE id = 1", False),
+    (add(1), "SELECT v - 1, 'it''s' -- '\nFROM t WHERE id=2/2/*FOR UPDATE*/", True),
     (read(1) + LOCK, read(1) + LOCK, True),
     (read(1) + LOCK, add(1), True),
     (read(1) + LOCK, "INSERT INTO child(t) VALUES(1)", False),
