@@ -351,7 +351,8 @@ struct field {
 };
 
 /* The next field of s, which is not at its end; false: the bytes are no message. */
-static bool results_get_field(struct span *s, struct field *f)
+__attribute__((always_inline)) static inline bool results_get_field(struct span *s,
+                                                                    struct field *f)
 {
     uint64_t tag;
 
