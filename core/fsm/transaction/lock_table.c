@@ -14,7 +14,7 @@ struct lock_claim {
 };
 
 struct lock {
-    struct lock *next, **link; /* in its bucket */
+    struct lock *next, **link; /* in its bucket; a committed read is in none */
     uint64_t key;
     struct lock_set *set;
     struct lock *next_wanted;
@@ -54,6 +54,22 @@ static void lock_table_widen(struct footprint_range *r, const struct footprint_r
                                       MAX(r->high, by->high)};
 }
 
+static void lock_table_link(struct lock *k, struct lock **bucket)
+{
+    k->next = *bucket;
+    k->link = bucket;
+    if (k->next) k->next->link = &k->next;
+    *bucket = k;
+}
+
+static void lock_table_unlink(struct lock *k)
+{
+    if (!k->link) return;
+    *k->link = k->next;
+    if (k->next) k->next->link = k->link;
+    k->link = NULL;
+}
+
 /* --- sets --------------------------------------------------------------------------- */
 
 void lock_table_init(struct lock_table *table, size_t committed_max_bytes)
@@ -81,13 +97,24 @@ static void lock_table_free_set(struct lock_table *table, struct lock_set *set)
             uint64_t *at = &table->written_at[k->key % LOCK_TABLE_SLOTS];
 
             if (k->held.writes.mask) *at = MAX(*at, set->committed_at);
-            *k->link = k->next;
-            if (k->next) k->next->link = k->link;
+            lock_table_unlink(k);
         }
         next = c->next;
         free(c);
     }
     free(set);
+}
+
+/* Most commits write the same few prefixes. Searches for a holder need not pass them. */
+static void lock_table_keep_writes(struct lock_table *table, const struct lock_set *set)
+{
+    for (struct lock_chunk *c = set->chunks; c; c = c->next) {
+        for (struct lock *k = c->locks; k < c->locks + c->n; k++) {
+            lock_table_unlink(k);
+            if (k->held.writes.mask)
+                lock_table_link(k, &table->committed_writes[k->key % LOCK_TABLE_SLOTS]);
+        }
+    }
 }
 
 /* Committed sets are kept while an open one may have an older snapshot. */
@@ -125,6 +152,7 @@ void lock_table_close(struct lock_table *table, struct lock_set *set, uint64_t i
         table->n_committed++;
         table->committed_bytes += set->bytes;
         list_push_back(&table->committed, &set->link);
+        lock_table_keep_writes(table, set);
     } else {
         lock_table_free_set(table, set);
     }
@@ -151,9 +179,8 @@ static struct lock *lock_table_get(struct lock_table *table, struct lock_set *se
         set->bytes += sizeof *c;
     }
     k = &set->chunks->locks[set->chunks->n++];
-    *k = (struct lock){.next = *bucket, .link = bucket, .key = key, .set = set};
-    if (k->next) k->next->link = &k->next;
-    *bucket = k;
+    *k = (struct lock){.key = key, .set = set};
+    lock_table_link(k, bucket);
     set->n_locks++;
     return k;
 }
@@ -227,7 +254,7 @@ static bool lock_table_excludes(const struct lock_set *set, const struct lock_se
 
 static bool lock_table_blocks(const struct lock *mine, const struct lock *other)
 {
-    return other->key == mine->key && other != mine && other->set->owner &&
+    return other->key == mine->key && other != mine &&
            (lock_table_conflict(&mine->wanted, &other->held) ||
             (lock_table_yields(mine->set, other->set) &&
              lock_table_conflict(&mine->wanted, &other->wanted)));
@@ -268,7 +295,7 @@ bool lock_table_is_outdated(const struct lock_table *table, const struct lock_se
 
         if (!mine->wanted.reads.mask) continue;
         if (table->written_at[slot] > base) return true;
-        for (const struct lock *k = table->buckets[slot]; k; k = k->next)
+        for (const struct lock *k = table->committed_writes[slot]; k; k = k->next)
             if (k->key == mine->key && k->set->committed_at > base &&
                 lock_table_overlap(&mine->wanted.reads, &k->held.writes))
                 return true;

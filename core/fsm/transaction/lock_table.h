@@ -47,8 +47,9 @@ struct lock_table {
     size_t n_committed, n_wanting_all;
     struct lock_set *exclusive;
     uint64_t tickets;
-    uint64_t newest, newest_exclusive; /* indexes of commits */
-    struct lock *buckets[LOCK_TABLE_SLOTS];
+    uint64_t newest, newest_exclusive;      /* indexes of commits */
+    struct lock *buckets[LOCK_TABLE_SLOTS]; /* of the open sets */
+    struct lock *committed_writes[LOCK_TABLE_SLOTS];
     uint64_t written_at[LOCK_TABLE_SLOTS];
 };
 

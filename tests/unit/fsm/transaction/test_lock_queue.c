@@ -39,7 +39,10 @@ static int tear_down(void **state)
     for (size_t i = 0; i < OWNERS; i++) lock_queue_remove(&q, &owners[i], 0, now_ms);
     assert_int_equal(q.n_waiters, 0);
     assert_int_equal(q.table.committed_bytes, 0);
-    for (size_t i = 0; i < LOCK_TABLE_SLOTS; i++) assert_null(q.table.buckets[i]);
+    for (size_t i = 0; i < LOCK_TABLE_SLOTS; i++) {
+        assert_null(q.table.buckets[i]);
+        assert_null(q.table.committed_writes[i]);
+    }
     return 0;
 }
 
