@@ -187,6 +187,7 @@ int exec_prepare_dumped(struct run *r, struct exec_cursor *cur);
 void exec_turn_to(struct run *r, size_t position);
 void exec_prepare_replay(struct run *r);
 bool exec_run_told(struct run *r, const struct db_told *told);
+void exec_run_with_commit_ids(struct run *r, void (*run)(struct run *r));
 void exec_tell_committed(struct run *r);
 
 #endif

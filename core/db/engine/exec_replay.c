@@ -2,6 +2,7 @@
 /* Runs the steps of an interactive transaction, and validates them at COMMIT. */
 #include "core/db/engine/exec.h"
 
+#include "core/base/bytes.h"
 #include "core/db/engine/call_table.h"
 #include "core/db/engine/temp_image.h"
 
@@ -152,6 +153,37 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     gate_set_timeout(&d->gate, &d->steps, r->req->max_steps);
     if (told->begins) exec_tell_written(r, 0, 0);
     return true;
+}
+
+struct commit_ids {
+    struct program_ids chooser;
+    const uint8_t *next;
+    size_t len;
+};
+
+/* Nothing is validated: a row whose ID is missing or taken gets SQLite's. */
+static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *table,
+                                     int64_t own)
+{
+    enum { NUMBER_BYTES = 8, PAIR_BYTES = 16 };
+    struct commit_ids *ids = LIST_ITEM(chooser, struct commit_ids, chooser);
+    const uint8_t *pair = ids->next;
+
+    if (ids->len < PAIR_BYTES || get_le64(pair) != tables_number(table)) return own;
+    ids->next += PAIR_BYTES;
+    ids->len -= PAIR_BYTES;
+    return (int64_t)get_le64(pair + NUMBER_BYTES);
+}
+
+void exec_run_with_commit_ids(struct run *r, void (*run)(struct run *r))
+{
+    const struct db_told *told = r->req->told;
+    struct commit_ids ids = {
+        {.choose = exec_choose_commit_id}, told->commit_ids, told->commit_ids_len};
+
+    if (ids.len > 0) program_choose_ids(&ids.chooser);
+    run(r);
+    program_choose_ids(NULL);
 }
 
 /* The result of its COMMIT. */

@@ -59,6 +59,8 @@ static const struct db_told *redo_copy_told(struct arena *a, const struct db_tol
 {
     struct db_told *out = arena_dup(a, in, sizeof *in);
 
+    if (out && in->commit_ids_len > 0)
+        out->commit_ids = arena_dup(a, in->commit_ids, in->commit_ids_len);
     if (in->packed) {
         if (out) out->packed = arena_dup(a, in->packed, in->packed_len);
         return out;

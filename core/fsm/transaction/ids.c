@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/bytes.h"
 #include "core/base/list.h"
 #include "core/base/rand.h"
 #include "core/db/engine/tables.h"
@@ -117,6 +118,15 @@ bool ids_start_above(struct ids *ids, const char *table, int64_t id)
     return !buf_error(&ids->floors);
 }
 
+static void ids_add_for_commit(struct buf *out, uint64_t table, int64_t id)
+{
+    uint8_t pair[2 * sizeof id];
+
+    put_le64(pair, table);
+    put_le64(pair + sizeof id, (uint64_t)id);
+    if (out->len < BULK_ROWS * sizeof pair) buf_append(out, pair, sizeof pair);
+}
+
 static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t own)
 {
     struct ids *ids = LIST_ITEM(chooser, struct ids, chooser);
@@ -134,6 +144,7 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     if (t && bulk && own > t->top && own <= HIGHEST) t->top = own;
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
+    if (!bulk && ids->for_commit) ids_add_for_commit(ids->for_commit, number, id);
     return id;
 }
 

@@ -126,7 +126,8 @@ static enum err locking_report_loss(struct visit *v, enum lock_loss loss)
 static enum err locking_count_memory(struct visit *v)
 {
     struct locking *l = v->t->locking;
-    size_t bytes = l->lock_bytes + l->footprint.capacity * sizeof *l->footprint.items;
+    size_t bytes = l->lock_bytes + l->footprint.capacity * sizeof *l->footprint.items +
+                   v->t->record.commit_ids.len;
     size_t counted = l->counted_bytes;
 
     if (bytes <= counted) return ERR_OK;
@@ -194,7 +195,22 @@ static void locking_withhold(const struct visit *v, struct withheld *w)
     w->max_bytes = v->t->all->o.max_memory / RESPONSE_PARTS;
 }
 
-/* Statements that come with COMMIT get their results in the log, so here no error counts. */
+/* Statements that come with COMMIT get their results in the log, so here no error counts.
+ * Only their rowids are kept, because SQLite's may be reserved for another transaction. */
+static void locking_rehearse_commit(struct visit *v, struct row_sink *sink)
+{
+    struct transaction *t = v->t;
+
+    buf_clear(&t->record.commit_ids);
+    if (v->now->rules >= DB_RULES_COMMIT_IDS) t->ids.for_commit = &t->record.commit_ids;
+    v->run.sink = sink;
+    (void)serve_statements(v);
+    t->ids.for_commit = NULL;
+    v->run.began_ns = 0;
+    v->run.rolled_back = false;
+    *v->why = (struct why){0};
+}
+
 static enum err locking_run(struct visit *v, struct withheld *w, bool is_first)
 {
     enum err e = ERR_OK;
@@ -204,11 +220,7 @@ static enum err locking_run(struct visit *v, struct withheld *w, bool is_first)
     v->n_steps = v->run.began_ns = 0;
     v->t->locking->has_nowait = false;
     if (v->o.end == ORDER_COMMIT) {
-        v->run.sink = &w->writer.sink;
-        (void)serve_statements(v);
-        v->run.began_ns = 0;
-        v->run.rolled_back = false;
-        *v->why = (struct why){0};
+        locking_rehearse_commit(v, &w->writer.sink);
         return ERR_OK;
     }
     if (is_first) w->writer.sink.received_ns = v->c->base.sink->received_ns;
@@ -304,7 +316,7 @@ static enum err locking_run_and_lock(struct visit *v, struct withheld *w)
 
 /* --- requests ----------------------------------------------------------------------- */
 
-/* They run here only to find their rows. */
+/* They run here only to find their rows, and to reserve rowids. */
 static enum err locking_lock_for_commit(struct visit *v)
 {
     const struct record_mark record = record_mark(&v->t->record);

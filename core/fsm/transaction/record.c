@@ -43,6 +43,7 @@ void record_clear(struct record *record)
 {
     buf_fini(&record->fields);
     buf_fini(&record->steps.bytes);
+    buf_fini(&record->commit_ids);
     free(record->recent);
     *record = (struct record){0};
 }
@@ -69,11 +70,12 @@ void record_truncate(struct record *record, const struct record_mark *mark)
 bool record_lacks_memory(const struct record *record)
 {
     return buf_error(&record->fields) || buf_error(&record->steps.bytes) ||
-           (record->packs && !record->recent);
+           buf_error(&record->commit_ids) || (record->packs && !record->recent);
 }
 
 uint32_t record_needs_rules(const struct record *record)
 {
+    if (record->commit_ids.len > 0) return DB_RULES_COMMIT_IDS;
     if (keystream_is_key(record->steps.previous.random_key)) return DB_RULES_KEYED_RANDOM;
     return record->steps.n > 0 ? DB_RULES_REPEATED_STEPS : 0;
 }
@@ -198,6 +200,8 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
         m.statements = q->statements + o->first;
         m.n_statements = o->n;
         m.how = o->how;
+        m.commit_ids =
+            (ProtobufCBinaryData){record->commit_ids.len, record->commit_ids.data};
         m.max_steps = request_max_steps(q->db_timeout_ns);
     }
     b = blob_new(before + rqlite__transaction_entry__get_packed_size(&m) + REQUEST_SPARE);

@@ -16,6 +16,7 @@ struct record { /* all zeros: empty */
     struct buf fields;
     bool packs; /* it has the format of DB_RULES_REPEATED_STEPS, and uses the following */
     struct step_list steps;
+    struct buf commit_ids; /* as in db_told */
     size_t n_templates;
     /* Where the latest templates are in fields, by index. An older one is recorded again. */
     struct record_template {

@@ -177,6 +177,21 @@ def test_a_transaction_of_one_request_waits_too(db, pool, protocol):
     assert db.one(read(1)) == 101
 
 
+def test_inserts_that_come_with_commit_take_no_rowid_of_another_transaction(db):
+    insert = "INSERT INTO tree_copy(v) VALUES('%s')"
+    early, late = begin(db, insert % "early"), Tx(db)
+    Tx(db).run("BEGIN LOCKING", insert % "alone", "INSERT INTO child(t) VALUES(1)", insert % "alone", "COMMIT")
+    late.run("BEGIN LOCKING", insert % "late")
+    middle = begin(db, insert % "middle")
+    late.run(insert % "last", "COMMIT")
+    early.run("COMMIT")
+    middle.run("COMMIT")
+    rows = [[1, "early"], [2, "alone"], [3, "alone"], [4, "late"], [5, "middle"], [6, "last"]]
+    assert db.query("SELECT id, v FROM tree_copy") == rows and db.one("SELECT max(id) FROM child") == 4
+    db.kill()
+    assert db.start("-fk").query("SELECT id, v FROM tree_copy") == rows
+
+
 @pytest.mark.parametrize("path", ["execute", "request", "execute?queue&wait"])
 def test_a_plain_request_that_cannot_begin_its_transaction_executes_nothing(db, path):
     for first in "BEGIN LOCKING", "/**/ begin concurrent transaction;", add(2) + "; BEGIN LOCKING":
