@@ -53,6 +53,8 @@ struct footprint {                  /* all zeros: empty */
         uint32_t item;
         uint8_t column;
         bool ascends;
+        bool
+            claims_rows; /* it reads an index FOR UPDATE, and has not visited the table */
     } scans[FOOTPRINT_CURSORS];
     uint32_t recent[FOOTPRINT_RECENT];
 };

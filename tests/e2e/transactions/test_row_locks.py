@@ -16,6 +16,7 @@ SCHEMA = """CREATE TABLE t(id INTEGER PRIMARY KEY, v, name UNIQUE COLLATE NOCASE
     CREATE TABLE child(id INTEGER PRIMARY KEY, t REFERENCES t, n); CREATE INDEX child_t ON child(t, n);
     INSERT INTO child VALUES(1, 1, 1), (2, 1, 2), (3, 2, 1);
     CREATE TABLE w(a, b, v, PRIMARY KEY(a, b)) WITHOUT ROWID; INSERT INTO w VALUES(1, 1, 0), (1, 2, 0);
+    CREATE TABLE named(k PRIMARY KEY COLLATE NOCASE, name UNIQUE, v) WITHOUT ROWID; INSERT INTO named VALUES('x', 'a', 0), ('y', 'b', 0);
     CREATE VIRTUAL TABLE f USING fts5(a); CREATE VIRTUAL TABLE g USING fts5(a);
     CREATE TABLE log(a); CREATE TRIGGER count_log AFTER INSERT ON log BEGIN UPDATE t SET v = v + 1 WHERE id = new.a; END;
     CREATE TABLE link(a, b, FOREIGN KEY(a, b) REFERENCES w); CREATE INDEX w_v ON w(v) WHERE v < 0;
@@ -124,6 +125,17 @@ PAIRS = [  # the holder's statement, another one, and whether that waits
     (read(1) + LOCK, f"{read(2)}{LOCK}; SELECT sum(v) FROM t", False),
     ("SELECT v FROM w WHERE a = 1" + LOCK, "SELECT v FROM w WHERE a = 1 AND b = 2" + LOCK, True),
     ("SELECT v FROM w WHERE a = 1 AND b = 1" + LOCK, "SELECT v FROM w WHERE a = 1 AND b = 2" + LOCK, False),
+    ("SELECT id FROM t WHERE name = 'a'" + LOCK, read(1) + LOCK, True),
+    (read(1) + LOCK, "SELECT 1 FROM t WHERE name = 'a'" + LOCK, True),
+    ("SELECT id FROM t WHERE name = 'a'" + LOCK, read(2) + LOCK, False),
+    (f"{add(9)}; SELECT id FROM t WHERE name = 'a'", read(1) + LOCK, False),
+    ("SELECT n FROM child WHERE t = 1" + LOCK, "SELECT n FROM child WHERE id = 2" + LOCK, True),
+    ("SELECT n FROM child WHERE t = 1 ORDER BY -n" + LOCK, "SELECT n FROM child WHERE id = 2" + LOCK, True),
+    ("SELECT n FROM child WHERE t = 1 ORDER BY -n LIMIT 1" + LOCK, "SELECT n FROM child WHERE id = 2" + LOCK, True),
+    ("SELECT n FROM child WHERE t = 1 ORDER BY -n" + LOCK, "SELECT n FROM child WHERE id = 3" + LOCK, False),
+    ("SELECT k FROM named WHERE name = 'a'" + LOCK, "SELECT v FROM named WHERE k = 'X'" + LOCK, True),
+    ("SELECT k FROM named WHERE name = 'a'" + LOCK, "SELECT sum(v) FROM named" + LOCK, True),
+    ("SELECT k FROM named WHERE name = 'a'" + LOCK, "SELECT v FROM named WHERE k = 'y'" + LOCK, False),
     ("CREATE TABLE new(a)", add(1), True),
     (add(1), "CREATE TABLE new(a)", True),
     (add(1), "DELETE FROM log", True),

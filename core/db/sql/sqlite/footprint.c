@@ -139,9 +139,14 @@ static u64 footprint_observed(struct footprint *f, const Vdbe *v, int cursor)
 
 /* --- keys --------------------------------------------------------------------------- */
 
+static u64 footprint_root(Pgno root)
+{
+    return row_add(ROW_K2, ROW_INTEGER, root);
+}
+
 static u64 footprint_tree(const VdbeCursor *c)
 {
-    return row_add(ROW_K2, ROW_INTEGER, c->pgnoRoot);
+    return footprint_root(c->pgnoRoot);
 }
 
 /* How many columns of an index take part in keys. */
@@ -479,15 +484,79 @@ static void footprint_begin_scan(struct footprint *f, const Vdbe *v, const Op *o
     if (!c->isTable) n = MIN(n, footprint_width(c));
     struct footprint_access *a =
         footprint_read_prefix(f, c, values, n, footprint_observed(f, v, op->p1));
+    const bool is_lookup = !c->isTable && n == footprint_width(c);
 
-    if (!a || (!c->isTable && n == footprint_width(c))) return;
-    if (!c->isTable && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
+    if (!a || (is_lookup && !f->for_update)) return;
+    if (!c->isTable && !is_lookup && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
         ascends = !ascends;
-    if (n < given && footprint_integer(&values[n], &start))
+    if (!is_lookup && n < given && footprint_integer(&values[n], &start))
         *(ascends ? &a->range.low : &a->range.high) = start;
     /* A scan that loses its slot keeps its open end. */
-    f->scans[op->p1 % FOOTPRINT_CURSORS] =
-        (struct footprint_scan){c, (uint32_t)f->n - 1, (uint8_t)n, ascends};
+    f->scans[op->p1 % FOOTPRINT_CURSORS] = (struct footprint_scan){
+        c, (uint32_t)f->n - 1, (uint8_t)n, ascends, f->for_update && !c->isTable};
+}
+
+/* --- covering indexes --------------------------------------------------------------- */
+
+/* NULL unless the b-tree is an index other than the key of a WITHOUT ROWID table. */
+static Index *footprint_find_index(const Vdbe *v, Pgno root)
+{
+    for (HashElem *e = sqliteHashFirst(&v->db->aDb[0].pSchema->idxHash); e;
+         e = sqliteHashNext(e)) {
+        Index *index = sqliteHashData(e);
+
+        if (index->tnum == root) return index->pTable->tnum == root ? NULL : index;
+    }
+    return NULL;
+}
+
+/* Reads the row of a WITHOUT ROWID table to which the n values of an index entry belong. */
+static void footprint_claim_by_key(struct footprint *f, const VdbeCursor *c, Index *index,
+                                   const Mem *values, int n)
+{
+    const Index *primary = sqlite3PrimaryKeyIndex(index->pTable);
+    u64 key = footprint_root(primary->tnum);
+    i64 next;
+
+    for (int i = 0; i < primary->nKeyCol && i < FOOTPRINT_COLUMNS; i++) {
+        const int at = plain_sqlite3TableColumnToIndex(index, primary->aiColumn[i]);
+
+        if (at < 0 || at >= n) return;
+        footprint_write_prefix(f, key, FOOTPRINT_CLAIM,
+                               footprint_integer(&values[at], &next) ? &next : NULL);
+        key = footprint_extend(key, &values[at], c->pKeyInfo->aColl[at]);
+    }
+    footprint_add(f, key, FOOTPRINT_EXISTS | FOOTPRINT_CLAIM);
+}
+
+static void footprint_claim_row(struct footprint *f, const Vdbe *v,
+                                struct footprint_scan *s)
+{
+    const VdbeCursor *c = s->cursor;
+    Index *index = footprint_find_index(v, c->pgnoRoot);
+    Mem values[FOOTPRINT_COLUMNS];
+    i64 rowid;
+
+    s->claims_rows = index != NULL;
+    if (!index || c->nullRow || c->uc.pCursor->eState != CURSOR_VALID) return;
+    const int n = footprint_decode_entry(c->uc.pCursor, values);
+
+    if (n < s->column || footprint_prefix(c, values, s->column) != f->items[s->item].key)
+        return;
+    if (!HasRowid(index->pTable))
+        footprint_claim_by_key(f, c, index, values, n);
+    else if (sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
+        footprint_read_row(f, footprint_root(index->pTable->tnum), rowid,
+                           FOOTPRINT_EXISTS);
+}
+
+/* A query FOR UPDATE that an index covers must exclude one that finds the row another way. Steps
+ * have no hook, so this runs for each row that is returned or sorted. */
+static void footprint_claim_rows(struct footprint *f, const Vdbe *v)
+{
+    if (!f->for_update) return;
+    for (struct footprint_scan *s = f->scans; s < f->scans + FOOTPRINT_CURSORS; s++)
+        if (s->cursor && s->claims_rows) footprint_claim_row(f, v, s);
 }
 
 /* --- opcodes ------------------------------------------------------------------------ */
@@ -534,6 +603,7 @@ static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *o
     if (!footprint_is_tracked(v, c)) return;
     switch (op->opcode) {
     case OP_DeferredSeek:
+        f->scans[op->p1 % FOOTPRINT_CURSORS].claims_rows = false;
         if (!c->nullRow && c->uc.pCursor->eState == CURSOR_VALID &&
             sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
             footprint_read_row(f, footprint_tree(v->apCsr[op->p3]), rowid,
@@ -566,6 +636,12 @@ __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
     case OP_Clear: f->unbounded = op->p2 == 0; break;
     case OP_VUpdate: footprint_write_virtual(f, v, op); break;
     case OP_VFilter: footprint_read_virtual(f, v, op); break;
+    case OP_ResultRow:
+    case OP_SorterInsert: footprint_claim_rows(f, v); break;
+    case OP_IdxInsert: /* it also sorts, for LIMIT */
+        if (v->readOnly) footprint_claim_rows(f, v);
+        footprint_use_cursor(f, v, op);
+        break;
     case OP_SeekScan: /* it may skip the seek that follows it */
         footprint_use_cursor(f, v, op + 1);
         break;
