@@ -86,7 +86,7 @@ def check_dates():
 
     for text in "2023-1-05 10:00:00", "2023-01-5 10:00:00", "2023-01-05 9:00:00", "2023-01-05 10:00:5.25":
         for alias in connections:
-            fetch(alias, "UPDATE shop_order SET at = %s, day = '2023-1-5', time = '9:00:00' WHERE id = 1", text)
+            fetch(alias, "UPDATE shop_order SET at = %s, day = '2023-1-5', time = %s WHERE id = 1", text, "9:00" if " 9" in text else "9:00:00")
         for zone in "UTC", "Europe/Berlin":
             with timezone.override(zone):
                 for lookup in *naive, *zoned:
