@@ -42,6 +42,7 @@ EXCLUDED = {
     "it expects that select_for_update() does not lock an absent row":
         "get_or_create.tests.UpdateOrCreateTransactionTests.test_creation_in_transaction",
     "it expects a list of modes without LOCKING": "backends.sqlite.tests.TestTransactionMode.test_invalid_transaction_mode",
+    "it times Django's XML parser, without a database": "serializers.test_deserialization.TestDeserializer.test_crafted_xml_performance",
     "it counts protobuf's descriptors as leaked objects": "select_related.tests.SelectRelatedTests.test_select_related_memory_leak",
     "it expects a probe for JSON functions, which every server has":
         "backends.sqlite.test_features.FeaturesTests.test_supports_json_field_operational_error",
