@@ -266,6 +266,30 @@ static enum err full_take_aside(void *arg, const void *data, size_t len, struct 
     return packing_write(&a->file, data, len, why);
 }
 
+/* For keys that cannot write a copy to the store. */
+static enum err full_keep_locally(struct uploader_round *r, const struct aside *a,
+                                  struct why *why)
+{
+    char name[sizeof "replaced-backup-12345678"];
+    const char *dir = past_options(node_past(r->chore->node))->data_dir;
+    const struct store_options options = {.type = STORE_FILE, .dir = dir};
+    const struct store_put put = {.name = name, .fd = a->file.fd, .size = a->file.size};
+    struct store *local = NULL;
+    enum err e = io_ask_room(dir, a->file.size, why);
+
+    snprintf(name, sizeof name, "replaced-backup-%08" PRIx32, a->crc);
+    if (!e) e = store_open(&local, &options, &r->chore->stop, why);
+    if (!e) e = store_put(local, &put, why);
+    store_close(local);
+    if (e) return e;
+    logger_warn(
+        r->chore->logger, "uploader",
+        "the backup in %s is not known to be of this cluster, and the keys cannot "
+        "write %.100s.*: before it is replaced, it was saved as %s/%s",
+        r->where, r->config->name, dir, name);
+    return ERR_OK;
+}
+
 /* The copy is named after its bytes: however often this is begun, there is one. */
 static enum err full_set_aside(struct uploader_round *r, const struct aside *a,
                                struct why *why)
@@ -287,12 +311,7 @@ static enum err full_set_aside(struct uploader_round *r, const struct aside *a,
         store_version(r->store, name, version, NULL) != ERR_UNAUTHORIZED ||
         store_version(r->store, r->config->name, version, NULL))
         return e;
-    logger_warn(r->chore->logger, "uploader",
-                "the keys are good for %s alone, so what may be another cluster's backup "
-                "there is "
-                "replaced without a copy: let them read and write %.100s.*, too",
-                r->where, r->config->name);
-    return ERR_OK;
+    return full_keep_locally(r, a, why);
 }
 
 /* See to it that what is there may be replaced.  Its sum is 0 unless it is ours.

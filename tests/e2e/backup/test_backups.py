@@ -386,7 +386,12 @@ def test_keys_for_the_one_object_alone_go_on_working(s3, config, node, directory
     s3.fault = lambda q, pass_on: buckets.s3_error(403, "AccessDenied") if ".replaced-" in q.path else pass_on()
     fill(node.start("-auto-backup", config(s3)), 1)
     wait_backed_up(node)
-    assert values_in(s3.get(), directory) == [1] and "is replaced without a copy" in node.log()
+    assert values_in(s3.get(), directory) == [1]
+    copy, = re.findall(r"it was saved as (\S+)", node.log())
+    assert os.path.dirname(copy) == node.data
+    node.restart()
+    with open(copy, "rb") as f:
+        assert values_in(f.read(), directory) == ["old"]
 
 
 @pytest.mark.exhaustive
