@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/backup/incremental/origin.h"
 #include "core/base/buf.h"
 #include "core/base/text.h"
 
@@ -534,6 +535,27 @@ static bool catalog_is_rival(const struct catalog_chain *h,
            (end_ns > best->links->time_ns && !catalog_went_on(best, end_ns));
 }
 
+/* A cluster that was not restored may have started empty by mistake, so its history is no
+ * default until it has run for a day. Returns the last object of the history that it displaced. */
+static const struct link *catalog_displaced(const struct catalog *c,
+                                            const struct catalog_chain *best)
+{
+    const uint64_t history = best->links->history;
+    const struct link *displaced = NULL;
+
+    if (origin_find(c, history)) return NULL;
+    for (struct catalog_chain h = {0}; catalog_next(c, &h);) {
+        const struct link *last = catalog_last(&h);
+
+        if (origin_same_cluster(history, last->history)) {
+            if (catalog_went_on(&h, 0)) return NULL;
+        } else if (!displaced || last->number > displaced->number) {
+            displaced = last;
+        }
+    }
+    return displaced;
+}
+
 static enum err catalog_choose(struct catalog_chain *best, const struct catalog *c,
                                const struct link_until *until, struct why *why)
 {
@@ -566,7 +588,17 @@ static enum err catalog_choose(struct catalog_chain *best, const struct catalog 
                 " may both be meant. See `rqlited restore -list`, and name one "
                 "with \"history\" or -history",
                 best->links->history, h.links->history);
-    return ERR_OK;
+    if (until->kind != UNTIL_NEWEST || until->history) return ERR_OK;
+    const struct link *displaced = catalog_displaced(c, best);
+
+    if (!displaced) return ERR_OK;
+    return why_set(
+        why, ERR_CONFLICT,
+        "the newest history %016" PRIx64 " may be that of a cluster that started "
+        "empty: it is not known to continue history %016" PRIx64
+        ". Nothing was restored. See `rqlited restore -list`, and name one with "
+        "\"history\" or -history",
+        best->links->history, displaced->history);
 }
 
 enum err catalog_plan(struct catalog_plan *out, const struct catalog *c,
@@ -623,6 +655,26 @@ static const struct link *catalog_oldest_kept(const struct catalog_chain *h,
     return NULL;
 }
 
+/* Another history goes only if ours continues it, and never by the count alone. */
+static bool catalog_is_superseded(const struct catalog *c, const struct catalog_chain *h,
+                                  const struct link *kept)
+{
+    return h->links->history != kept->history &&
+           catalog_last(h)->time_ns < kept->time_ns &&
+           origin_descends_from(c, kept->history, h->links->history);
+}
+
+/* Its ID may be the only record that ours continues an older one, which must go first. */
+static bool catalog_awaits_older(const struct catalog *c, const struct catalog_chain *h,
+                                 const struct link *kept)
+{
+    for (struct catalog_chain next = *h; catalog_next(c, &next);)
+        if (catalog_last(&next)->time_ns < catalog_last(h)->time_ns &&
+            catalog_is_superseded(c, &next, kept))
+            return true;
+    return false;
+}
+
 uint64_t catalog_expire(const struct catalog *c, const struct catalog_chain *own,
                         const struct catalog_keep *keep, uint64_t now_ns,
                         bool (*drop)(void *arg, const struct link *l), void *arg)
@@ -632,10 +684,10 @@ uint64_t catalog_expire(const struct catalog *c, const struct catalog_chain *own
     for (struct catalog_chain h = {0}; kept && catalog_next(c, &h);) {
         uint64_t before = kept->number;
 
-        /* Another one never goes by the count alone: a cluster that has come up empty by
-         * mistake would push out all that there was. */
         if (h.links != own->links) {
-            if (keep->for_ns == 0 || catalog_last(&h)->time_ns >= kept->time_ns) continue;
+            if (keep->for_ns == 0 || !catalog_is_superseded(c, &h, kept) ||
+                catalog_awaits_older(c, &h, kept))
+                continue;
             before = UINT64_MAX;
         }
         for (const struct link *l = c->links + c->chained; l < c->links + c->n; l++)

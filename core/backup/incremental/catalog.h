@@ -75,8 +75,8 @@ struct catalog_plan {
 };
 
 /* ERR_NOT_FOUND: the store has no backup.  ERR_INVALID: not of that moment, and why names the
- * gap and the last good moment.  ERR_CONFLICT: several histories have it, or the clock
- * was set back around it. */
+ * gap and the last good moment.  ERR_CONFLICT: several histories may be meant, or the
+ * clock was set back around it. */
 MUST_USE enum err catalog_plan(struct catalog_plan *out, const struct catalog *c,
                                const struct link_until *until, struct why *why);
 

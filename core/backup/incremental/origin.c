@@ -19,17 +19,15 @@ uint64_t origin_new_history(uint32_t cluster, uint32_t random, uint64_t origin)
     return origin ? origin_mark(history, origin) : history;
 }
 
-/* The origin that any chain of this cluster records; 0 if it is not in c. */
-static uint64_t origin_of_cluster(const struct catalog *c, uint64_t cluster)
+uint64_t origin_find(const struct catalog *c, uint64_t history)
 {
     for (struct catalog_chain own = {0}; catalog_next(c, &own);) {
-        const uint64_t history = own.links->history;
+        const uint64_t id = own.links->history;
 
-        if (history >> 32 != cluster) continue;
-        if (history == origin_mark(history, ORIGIN_FILE)) return ORIGIN_FILE;
+        if (!origin_same_cluster(id, history)) continue;
+        if (id == origin_mark(id, ORIGIN_FILE)) return ORIGIN_FILE;
         for (struct catalog_chain other = {0}; catalog_next(c, &other);)
-            if (history == origin_mark(history, other.links->history))
-                return other.links->history;
+            if (id == origin_mark(id, other.links->history)) return other.links->history;
     }
     return 0;
 }
@@ -37,8 +35,8 @@ static uint64_t origin_of_cluster(const struct catalog *c, uint64_t cluster)
 bool origin_descends_from(const struct catalog *c, uint64_t history, uint64_t ancestor)
 {
     for (int generation = 0; history && generation < GENERATIONS_MAX; generation++) {
-        if (history == ORIGIN_FILE || history >> 32 == ancestor >> 32) return true;
-        history = origin_of_cluster(c, history >> 32);
+        if (history == ORIGIN_FILE || origin_same_cluster(history, ancestor)) return true;
+        history = origin_find(c, history);
     }
     return false;
 }

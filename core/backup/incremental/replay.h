@@ -37,8 +37,8 @@ struct replay_result {
     uint64_t write_ns; /* when the last write in it was made */
     uint64_t entries;  /* that were applied */
     uint64_t bytes;    /* downloaded; also after an error */
-    bool outdated; /* the error is that until_is_kept, and a later history has begun */
-    bool compared; /* its effect hash; false: the cluster had none */
+    bool ambiguous; /* the error is that the operator must choose a history or a point */
+    bool compared;  /* its effect hash; false: the cluster had none */
 };
 
 /* An error leaves nothing behind, and path as it was.  Those of catalog_plan() and of stores;

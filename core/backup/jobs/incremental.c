@@ -27,6 +27,7 @@
 #include "core/backup/age/keys.h"
 #include "core/base/bytes.h"
 #include "core/base/crc32c.h"
+#include "core/base/log_index.h"
 #include "core/base/logger.h"
 #include "core/base/metrics.h"
 #include "core/base/rand.h"
@@ -289,8 +290,11 @@ static enum err incremental_begin(struct incremental *k, struct why *why)
 
 static uint64_t incremental_new_history(const struct incremental *k)
 {
+    const bool recovered = k->mark.index >= LOG_INDEX_STEP;
+
     return origin_new_history((uint32_t)incremental_cluster(k), (uint32_t)rand_entropy(),
-                              restorer_loaded_history(k->r->restorer));
+                              recovered ? ORIGIN_FILE
+                                        : restorer_loaded_history(k->r->restorer));
 }
 
 /* What follows parent, or begins a history. */
@@ -802,7 +806,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
 
     if (!e) e = replay_restore(&result, &o, why);
     f->bytes = result.bytes;
-    f->mistaken = result.outdated;
+    f->mistaken = result.ambiguous;
     if (e) return e;
     f->history = result.history;
     replay_describe(text, &result);

@@ -560,21 +560,27 @@ def test_what_is_old_goes_by_count_and_by_age(make_node, directory):
     other = make_node().start(*backup.flags)
     Model().begin(other, backup)
     other.stop()
-    (foreign,), node = backup.histories(), make_node().start(*backup.flags)
-    model = Model().begin(node, backup)
+    (foreign,), first = backup.histories(), make_node().start(*backup.flags)
+    model = Model().begin(first, backup)
+    first.stop()
+    ancestor, = backup.histories() - {foreign}
+    node = make_node().start("-auto-restore", backup.config(history=ancestor), *backup.flags)
+    model = Model(model.rows)
     model.steps(node, backup, 4, 1)
 
     def bases():
-        return [link for link in backup.links("base") if link.history != foreign]
+        return [link for link in backup.links("base") if link.history not in (foreign, ancestor)]
     wait_until(lambda: len(bases()) == 2, "two bases")
-    assert foreign in backup.histories() and backup.restore() == model.rows
+    assert {foreign, ancestor} < backup.histories() and backup.restore() == model.rows
     node.restart("-auto-backup", backup.config(base_interval="1ns", keep_for="1h", keep_bases=1))
     model.steps(node, backup, 2, 1)
     assert len(bases()) == 4
     node.restart("-auto-backup", backup.config(keep_for="1ms", keep_bases=1))
-    wait_until(lambda: len(bases()) == 1 and backup.links()[0] == bases()[0] and len(backup.histories()) == 1, "one base")
-    node.wait_log("old objects of history " + foreign)
-    assert backup.restore() == model.rows and "gap" not in backup.listing()
+    wait_until(lambda: len(bases()) == 1 and [link for link in backup.links() if link.history != foreign][0] == bases()[0]
+               and ancestor not in backup.histories(), "one base")
+    node.wait_log("old objects of history " + ancestor)
+    assert foreign in backup.histories()
+    assert backup.restore("-history", bases()[0].history) == model.rows and "gap" not in backup.listing()
 
 
 def test_neither_passwords_nor_the_secret_nor_addresses_reach_the_store(cluster, directory):

@@ -286,7 +286,7 @@ def test_deletions_continue_when_bases_run_back_to_back(node, backup, next_base)
 # --- which chain is restored -----------------------------------------------------------------
 
 
-def test_a_restore_warns_of_the_chain_that_an_empty_cluster_displaced(make_node, directory):
+def test_a_restore_does_not_take_the_chain_of_an_empty_cluster_unasked(make_node, directory):
     backup = Backup(directory)
 
     def run_cluster(*flags, rows=None):
@@ -303,11 +303,15 @@ def test_a_restore_warns_of_the_chain_that_an_empty_cluster_displaced(make_node,
     second, good_rows, _ = run_cluster(*restore, rows=rows)
     assert "skipping" not in backup.try_restore()[0]
     empty, rows, _ = run_cluster()
-    _, rows, log = run_cluster(*restore, rows=rows)
-    for said in log, backup.try_restore()[0]:
-        assert [h for h in (first, second, empty) if "skipping history " + h in said] == [first, second]
-    said, rows = backup.try_restore("-history", second)
-    assert rows == good_rows and "skipping" not in said
+    refused = make_node().launch("-auto-restore", backup.config(continue_on_failure=True))
+    assert refused.wait_end() == 1
+    for said in refused.log(), backup.refusal():
+        assert "newest history " + empty in said and "not known to continue history " + second in said
+    assert backup.restore("-history", empty) == rows
+    _, good_rows, log = run_cluster("-auto-restore", backup.config(history=second), rows=good_rows)
+    said, rows = backup.try_restore()
+    assert rows == good_rows and "skipping" not in log
+    assert [h for h in (first, second, empty) if "skipping history " + h in said] == [empty]
 
 
 def test_the_chain_of_a_manual_restore_causes_no_warning(make_node, directory):

@@ -10,6 +10,7 @@
 #include "core/base/buf.h"
 #include "core/base/rand.h"
 #include "core/backup/incremental/catalog.h"
+#include "core/backup/incremental/origin.h"
 
 #define S   UINT64_C(1000000000)
 #define DAY INT64_C(86400)
@@ -292,6 +293,57 @@ static void a6_a_history_that_ended_under_a_fast_clock_is_not_the_newest(void **
     catalog_fini(&c);
 }
 
+static bool note_cluster(void *clusters, const struct link *l)
+{
+    *(unsigned *)clusters |= 1U << (l->history >> 32);
+    return true;
+}
+
+/* The clusters that lose objects to cluster 1, as bits. */
+static unsigned expired_clusters(uint64_t origin, uint64_t parent, uint64_t oldest)
+{
+    struct catalog_chain own = {0};
+    struct catalog c = {0};
+    unsigned clusters = 0;
+
+    add(&c, origin_new_history(1, 7, origin), 100, "bl");
+    add(&c, parent, 50, "bl");
+    if (oldest) add(&c, oldest, 10, "bl");
+    assert_true(catalog_next(&c, &own));
+    assert_true(catalog_expire(&c, &own, &(struct catalog_keep){S, 1, 3 * S, 0}, 110 * S,
+                               note_cluster, &clusters));
+    catalog_fini(&c);
+    return clusters;
+}
+
+static void only_histories_that_ours_continues_expire_and_the_oldest_first(void **state)
+{
+    const uint64_t oldest = origin_new_history(3, 7, 0),
+                   parent = origin_new_history(2, 7, oldest);
+
+    (void)state;
+    assert_int_equal(expired_clusters(0, parent, oldest), 0);
+    assert_int_equal(expired_clusters(parent, parent, oldest), 1U << 3);
+    assert_int_equal(expired_clusters(parent, parent, 0), 1U << 2);
+}
+
+static void a_history_without_an_origin_is_the_default_after_a_day(void **state)
+{
+    const uint64_t earlier = origin_new_history(1, 7, 0),
+                   later = origin_new_history(2, 7, 0);
+    struct catalog c = {0};
+    struct catalog_plan p;
+
+    (void)state;
+    add(&c, earlier, 10, "bl");
+    add(&c, later, 100, "blllllllllll");
+    assert_int_equal(catalog_plan(&p, &c, &(struct link_until){0}, &why), ERR_CONFLICT);
+    for (uint64_t i = 2; i <= 12; i++) shift(&c, later, i, 12, DAY);
+    assert_int_equal(catalog_plan(&p, &c, &(struct link_until){0}, &why), ERR_OK);
+    assert_int_equal(p.last->history, later);
+    catalog_fini(&c);
+}
+
 static void check_plan(const struct catalog_plan *p, const struct link_until *until)
 {
     uint64_t reach = p->image->to;
@@ -398,6 +450,8 @@ int main(void)
         cmocka_unit_test(nothing_goes_that_a_moment_which_is_kept_needs),
         cmocka_unit_test(a6_a_time_around_which_the_clock_was_set_back_is_refused),
         cmocka_unit_test(a6_nothing_goes_because_a_clock_has_jumped),
+        cmocka_unit_test(only_histories_that_ours_continues_expire_and_the_oldest_first),
+        cmocka_unit_test(a_history_without_an_origin_is_the_default_after_a_day),
         cmocka_unit_test(a6_a_history_that_ended_under_a_fast_clock_is_not_the_newest),
         cmocka_unit_test(whatever_is_listed_a_plan_leads_to_its_end_without_a_gap),
     };
