@@ -35,6 +35,7 @@ var (
 const (
 	sqliteBusy       = 5
 	sqliteConstraint = 19
+	sqliteAuth       = 23
 	sqliteRange      = 25
 )
 
@@ -64,6 +65,10 @@ func sqliteError(code int, message string) *Error {
 		e.kind = ErrLocked
 	case sqliteConstraint:
 		e.kind = ErrConstraint
+	case sqliteAuth: // also the code of statements that no user may run
+		if strings.Contains(message, " needs the permission ") {
+			e.kind = ErrAccessDenied
+		}
 	}
 	return e
 }

@@ -89,6 +89,12 @@ def test_large_write_without_permission_is_denied_behind_a_proxy(module, node, d
         run(module, "TestLargeWriteIsDenied", address)
 
 
+def test_a_missing_table_permission_is_access_denied(module, node, directory):
+    users = Path(directory, "users.json")
+    users.write_text('[{"username": "*", "perms": ["ready", "query:own", "execute:own", "schema:own"]}]')
+    run(module, "TestLimitedUser", hosts(node.start("-auth", str(users))))
+
+
 def test_users_over_mutual_tls(module, node, directory):
     run(module, "TestUsers", start_secure(node, directory))
 

@@ -1,10 +1,13 @@
-"""Django and Drizzle as users who are limited to their own tables, with the patterns of the guide."""
+"""Python, Django and Drizzle as users who are limited to their own tables, with the patterns of the guide."""
 import base64
 import json
 import re
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+import rqlited
 from conftest import ROOT
 from django_fixtures import django, url  # noqa: F401 (fixture)
 from libsql_fixtures import js, run  # noqa: F401 (fixture)
@@ -37,6 +40,17 @@ def follower_for(cluster, directory, *patterns):
     users = {"app": [f"{kind}:{pattern}" for kind in ("query", "execute", "schema") for pattern in patterns]}
     start(cluster, directory, users).execute("CREATE TABLE secret(id INTEGER PRIMARY KEY AUTOINCREMENT)", "INSERT INTO secret VALUES(7)")
     return start(cluster, directory, users)
+
+
+def test_only_a_missing_permission_is_access_denied(cluster, tmp_path):
+    node = start(cluster, tmp_path, {"app": ["query:own"]})
+    node.execute("CREATE TABLE secret(v)")
+    with closing(rqlited.connect(f"rqlited://app:pw@127.0.0.1:{node.http}")) as db, pytest.raises(rqlited.AccessDenied) as denied:
+        db.execute("SELECT * FROM secret")
+    with closing(rqlited.connect(f"rqlited://root:pw@127.0.0.1:{node.http}")) as db, pytest.raises(sqlite3.OperationalError) as refused:
+        db.execute("ATTACH 'file' AS other")
+    assert denied.value.sqlite_errorname == refused.value.sqlite_errorname == "SQLITE_AUTH"
+    assert not isinstance(refused.value, rqlited.AccessDenied)
 
 
 @pytest.mark.soak

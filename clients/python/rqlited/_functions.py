@@ -131,4 +131,5 @@ class Functions:
                         await self._remote.rollback()
                     self._remote.check_interrupt()
         raise sqlite3.OperationalError(
-            f"the statement still needs new function results after {_MAX_RUNS} runs; nothing was applied; split it into smaller ones")
+            f"the statement still needs new function results after {_MAX_RUNS} runs; nothing was applied; "
+            "split it into smaller ones, or with table permissions, pass no random value to a function")

@@ -40,6 +40,7 @@ class FailedScriptWarning(UserWarning):
 
 SQLITE_BUSY = 5
 SQLITE_INTERRUPT = 9
+_SQLITE_AUTH = 23  # also the code of statements that no user may run
 _CLASSES = {
     2: sqlite3.InternalError,
     SQLITE_BUSY: DatabaseLocked,
@@ -60,7 +61,8 @@ _NAMES = {code: name for name, code in vars(sqlite3).items()
 
 def sqlite_error(code: int, message: str) -> sqlite3.Error:
     """Return the exception that sqlite3 raises for an extended result code."""
-    error = _CLASSES.get(code & 0xFF, sqlite3.OperationalError)(message)
+    denied = code == _SQLITE_AUTH and " needs the permission " in message
+    error = (AccessDenied if denied else _CLASSES.get(code & 0xFF, sqlite3.OperationalError))(message)
     error.sqlite_errorcode = code
     error.sqlite_errorname = _NAMES.get(code, "SQLITE_UNKNOWN")
     return error

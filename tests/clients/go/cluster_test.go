@@ -88,6 +88,15 @@ func TestLostTempTable(t *testing.T) {
 	equal(t, one(db, contents), "kept,new")
 }
 
+func TestLimitedUser(t *testing.T) {
+	db := sqlx.MustConnect("rqlited", "rqlited://"+*address)
+	tx := db.MustBegin()
+	tx.MustExec("CREATE TABLE own(v)")
+	is(t, errorOf(tx.Exec("CREATE TABLE other(v)")), rqlited.ErrAccessDenied)
+	is(t, tx.Commit(), nil)
+	equal(t, one(db, "SELECT count(*) FROM own"), int64(0))
+}
+
 func TestQueryOnlyUser(t *testing.T) {
 	tx := sqlx.MustConnect("rqlited", "rqlited://query:p%40ss@"+*address).MustBegin()
 	each(tx, "SAVEPOINT a", "SELECT 1", "RELEASE a")

@@ -15,11 +15,22 @@ import java.sql.Connection;
 import java.sql.SQLNonTransientException;
 import java.util.List;
 import javax.sql.DataSource;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 class SecurityIT {
+  @Test
+  void missingTablePermissionHasItsState(@TempDir Path dir) throws Exception {
+    Files.writeString(
+        dir.resolve("users"), "[{\"username\":\"*\",\"perms\":[\"ready\",\"query:own\"]}]");
+    try (Node node = new Node("-auth", dir + "/users");
+        Connection db = node.connect("")) {
+      assertState("42501", () -> scalar(db, "SELECT count(*) FROM dbstat"));
+    }
+  }
+
   @ParameterizedTest
   @ValueSource(strings = {"rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-256"})
   void mutualTlsAndPasswordsAreChecked(String algorithm, @TempDir Path dir) throws Exception {

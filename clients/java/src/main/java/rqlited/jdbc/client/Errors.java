@@ -24,6 +24,7 @@ public final class Errors {
   static final int SQLITE_TOOBIG = 18;
   static final int SQLITE_CONSTRAINT = 19;
   static final int SQLITE_MISMATCH = 20;
+  static final int SQLITE_AUTH = 23;
 
   // In the order of https://sqlite.org/rescode.html. Programs for sqlite-jdbc match these in
   // messages.
@@ -63,6 +64,10 @@ public final class Errors {
     String name = CODES[code > 0 && code < CODES.length ? code : SQLITE_ERROR];
     String text =
         "[SQLITE_" + name + (constraint.isEmpty() ? "" : "_" + constraint) + "] " + message;
+    // Statements that no user may run have this code too.
+    if (code == SQLITE_AUTH && message.contains(" needs the permission ")) {
+      return new SQLNonTransientException(text, "42501", code);
+    }
     return switch (code) {
       case SQLITE_ERROR -> new SQLException(text, "42000", code);
       case SQLITE_BUSY -> new SQLTransientException(text, "40001", code);
