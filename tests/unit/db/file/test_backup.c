@@ -872,11 +872,13 @@ static void a_loaded_file_is_the_whole_database(bool on_disk)
                 "{} | id=3 n=1");
     assert_text(
         request(&f, "UPDATE foo SET name='x' WHERE 0", "PRAGMA foreign_keys", NULL),
-        "id=3 | (foreign_keys) [0]");
+        "id=3 | (foreign_keys) [1]");
 
     make_file(backup_path(&f),
               "PRAGMA journal_mode=WAL; CREATE TABLE w(a); INSERT INTO w VALUES(1),(2);");
+    f.ctx.rules = DB_RULES_LOAD_KEEPS_PROTECTION - 1;
     load(&f, backup_path(&f));
+    assert_text(query(&f, "PRAGMA foreign_keys", NULL), "(foreign_keys) [0]");
     assert_text(query(&f, "SELECT count(*) FROM w", "PRAGMA integrity_check", NULL),
                 "(count(*)) [2] | (integrity_check) ['ok']");
     assert_text(execute(&f, "INSERT INTO w VALUES(3)", NULL), "id=3 n=1");
