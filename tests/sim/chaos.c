@@ -3,6 +3,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/node/startup/keyring.h"
 #include "tests/sim/sim.h"
@@ -496,6 +497,8 @@ bool chaos_converge(struct sim *w, uint64_t within_ms)
     uint64_t end = w->now + within_ms * MS, operator_at = w->now + OPERATOR_MS * MS;
     struct op *o = NULL;
 
+    for (int i = 0; i < HOSTS; i++)
+        end = MAX(end, w->hosts[i].slow_until + within_ms * MS);
     for (; !w->violation[0]; sim_run_until(w, w->now + 20 * MS)) {
         if (w->now > operator_at && (splits_resolve(w) || remedies_apply(w))) {
             operator_at = UINT64_MAX;

@@ -143,7 +143,10 @@ static uint64_t take_slowly(struct lane *l)
     l->queue.first = l->batch->next;
     l->batch->next = NULL;
     if (l->queue.first == NULL) queue_clear(&l->queue);
-    return LIST_ITEM(l->batch, struct apply_job, mail)->n * l->h->entry_us;
+    uint64_t takes_us = LIST_ITEM(l->batch, struct apply_job, mail)->n * l->h->entry_us;
+
+    l->h->slow_until = l->h->w->now + takes_us;
+    return takes_us;
 }
 
 /* Whether the bytes reach the disk early or late in the time it takes, nobody knows. */

@@ -132,6 +132,8 @@ struct host {
     uint32_t sync_us;       /* of its own disk; 0 = at random, up to character.sync_us */
     uint32_t
         entry_us; /* to apply one entry; 0 = a batch takes up to character.apply_us */
+    uint64_t
+        slow_until; /* the end of its last job under entry_us, which calm cannot shorten */
     uint64_t stops_by; /* it has received SIGTERM, and exits by then; 0 = it has not */
     bool otherwise;    /* it is started with another -fk than the others */
     bool up, failed, member_of_story;
