@@ -1,6 +1,7 @@
 """Failover and rejoin after kill -9. Raft timeouts are hours long, so no test here can pass by waiting for one."""
 import contextlib
 import select
+import subprocess
 import time
 
 import pytest
@@ -21,6 +22,25 @@ def create_table(cluster):
     cluster.wait_secret()
     cluster[1].execute("CREATE TABLE t(a)")
     cluster.wait_same("SELECT count(*) FROM t")
+
+
+def kill_leader(cluster):
+    """Kill it while it has nothing unread. Otherwise its kernel resets a connection, as a firewall does, and the timeout applies."""
+    leader = cluster.leader()
+    followers = [node for node in cluster.nodes if node is not leader]
+
+    def has_read_all():
+        leader.freeze()
+        for node in followers:
+            term(node)  # its loop has now answered the last ping
+        dialled = " or ".join(f"dport = :{node.raft}" for node in followers)
+        sockets = subprocess.check_output(["ss", "-Htn", "state", "established", dialled], text=True).splitlines()
+        if all(line.split()[0] == "0" for line in sockets):
+            return True
+        leader.wake()
+        return False
+    wait_until(has_read_all, "a leader without unread bytes")
+    return leader.kill()
 
 
 @pytest.fixture
@@ -47,7 +67,7 @@ def test_killed_leader_is_replaced_and_rejoins(cluster, directory, tls):
         flags += ["-node-cert", pair.cert, "-node-key", pair.key, "-node-ca-cert", ca.cert]
     create_table(cluster.start(3, *flags))
     for count in 1, 2:  # the first leader has no -join flag, the second has
-        killed = cluster.leader().kill()
+        killed = kill_leader(cluster)
         cluster.alive()[-1].write("INSERT INTO t VALUES(1)")
         elected = term(cluster.leader())
         killed.start()
