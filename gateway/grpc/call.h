@@ -31,6 +31,7 @@ struct grpc_call {
     bool busy, expired, finished;
     bool replaced; /* the client has used a cluster that was recovered from this one */
     bool reports_quorum; /* as its method does */
+    bool if_empty;       /* a chunk of its Load has said so */
 
     struct request *request; /* submitted and not yet done, or NULL */
     grpc_callback *on_done;

@@ -63,6 +63,7 @@ void grpc_load_chunk(struct grpc_call *c, const void *message)
     const Rqlite__V1__Chunk *chunk = message;
     struct why why;
 
+    c->if_empty |= chunk->if_empty;
     if (chunk->data.len > 0 &&
         http_body_append(c->x, chunk->data.data, chunk->data.len, &why))
         grpc_fail(c, &why);
@@ -86,11 +87,17 @@ void grpc_load(struct grpc_call *c)
     if (n < 0)
         grpc_end(c, GRPC_STATUS(INTERNAL, NOT_EXECUTED, "cannot read the scratch file"));
     if (n <= 0 || load_refuse_other(x, head, n)) return;
+    if (c->if_empty && !load_is_sqlite(head, n)) {
+        grpc_end(c, GRPC_STATUS(INVALID_ARGUMENT, REJECTED,
+                                "if_empty needs a SQLite file; nothing was loaded"));
+        return;
+    }
 
     struct upload *u = grpc_request_new(c, REQUEST_LOAD, sizeof *u);
     if (!u) return;
     u->load.script = !load_is_sqlite(head, n);
     if (u->load.script && !load_afford_script(x)) return;
+    u->load.if_empty = c->if_empty;
     u->load.fd = x->request.body_fd;
     u->load.size = x->request.body_size;
     u->load.base.sink = &u->sink;

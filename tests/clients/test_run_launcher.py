@@ -2,8 +2,10 @@
 import json
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import certificates
+import grpc
 import pytest
 from run_fixtures import PROGRAMS, PYTHON, app, launcher  # noqa: F401 (fixtures)
 
@@ -37,6 +39,45 @@ def test_an_existing_database_is_refused_until_it_is_imported(app, node):
     for name in "app.db", "app.db.imported":
         assert app.run("/usr/bin/sqlite3", name, "SELECT length(v) FROM t", flags=["--import"]).stdout == "3000000\n"
     assert node.one("SELECT length(v) FROM t") == 3000000
+
+
+class WriteBeforeLoad(grpc.GenericRpcHandler):
+    """Relays each call to a node. Another client creates a table just before a load."""
+
+    def __init__(self, node):
+        self.node = node
+
+    def service(self, details):
+        def relay(requests, context):
+            if details.method.endswith("Load"):
+                self.node.execute("CREATE TABLE other AS SELECT 7 AS v")
+            with grpc.insecure_channel(f"127.0.0.1:{self.node.http}") as channel:
+                try:
+                    yield from channel.stream_stream(details.method)(requests)
+                except grpc.RpcError as error:
+                    context.abort(error.code(), error.details())
+        return grpc.stream_stream_rpc_method_handler(relay)
+
+
+# One entry, several entries, and a file that is stored beside the log.
+@pytest.mark.parametrize("size", [10, 600_000, 9_000_000])
+def test_import_keeps_a_write_that_arrives_after_its_check(app, node, size):
+    path = app.directory / "app.db"
+    subprocess.check_call(["/usr/bin/sqlite3", path, f"CREATE TABLE t AS SELECT zeroblob({size}) v"])
+    before = path.read_bytes()
+    relay = grpc.server(ThreadPoolExecutor(4), [WriteBeforeLoad(node)])
+    port = relay.add_insecure_port("127.0.0.1:0")
+    relay.start()
+    done = app.run(flags=["--nodes", f"127.0.0.1:{port}", "--import"], status=None)
+    relay.stop(0).wait()
+    assert done.returncode == 125 and "still in place: the cluster is not empty" in done.stderr
+    assert path.read_bytes() == before
+    assert node.one("SELECT v FROM other") == 7
+    node.kill().start()
+    assert node.one("SELECT group_concat(name) FROM sqlite_schema") == "other"
+    node.execute("DROP TABLE other")
+    app.run(flags=["--import"])
+    assert node.one("SELECT length(v) FROM t") == size
 
 
 def test_import_names_an_unusable_table_and_keeps_the_mode(app):

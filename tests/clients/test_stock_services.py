@@ -79,6 +79,22 @@ def test_failed_load_keeps_the_data(node):
     assert client.query("SELECT * FROM t").rows == [[1]]
 
 
+def test_a_load_if_empty_replaces_nothing(follower):
+    client = Client(follower)
+
+    def load(data):
+        return client.db.Load(iter([pb.Chunk(data=data[:100], if_empty=True), pb.Chunk(data=data[100:])]))
+    client.execute("CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT)", "INSERT INTO t VALUES(1)")
+    data = client.backup()
+    client.execute("INSERT INTO t VALUES(2)")
+    assert failure(lambda: load(data)) == ("FAILED_PRECONDITION", "REJECTED")
+    assert failure(lambda: load(b"DROP TABLE t;")) == ("INVALID_ARGUMENT", "REJECTED")
+    assert client.query("SELECT * FROM t").rows == [[1], [2]]
+    client.execute("DROP TABLE t")  # leaves sqlite_sequence
+    load(data)
+    assert client.query("SELECT * FROM t").rows == [[1]]
+
+
 def take_write(stream):
     changes = []
     for message in stream:

@@ -436,10 +436,12 @@ class BackupRequest(_message.Message):
     def __init__(self, format: _Optional[_Union[BackupRequest.Format, str]] = ..., tables: _Optional[_Iterable[str]] = ..., local: bool = ...) -> None: ...
 
 class Chunk(_message.Message):
-    __slots__ = ("data",)
+    __slots__ = ("data", "if_empty")
     DATA_FIELD_NUMBER: _ClassVar[int]
+    IF_EMPTY_FIELD_NUMBER: _ClassVar[int]
     data: bytes
-    def __init__(self, data: _Optional[bytes] = ...) -> None: ...
+    if_empty: bool
+    def __init__(self, data: _Optional[bytes] = ..., if_empty: bool = ...) -> None: ...
 
 class LoadResponse(_message.Message):
     __slots__ = ("warning",)

@@ -858,11 +858,11 @@ static void serve_on_transact(struct net_call *c, const ProtobufCMessage *messag
                 serve_transact);
 }
 
-static void serve_start_load(struct router *router, struct net_call *c, int fd,
-                             uint64_t size, const struct script_options *script,
-                             const struct share *disk, struct hold hold,
-                             const struct answers_id *id)
+static void serve_start_load(struct router *router, struct net_call *c,
+                             const struct request_load *load, const struct share *disk,
+                             struct hold hold, const struct answers_id *id)
 {
+    const uint64_t size = load->size;
     struct work *w = serve_work_new(router, REQUEST_LOAD, c);
     struct why why = {0};
 
@@ -871,15 +871,15 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
 
         budget_share_end(&over);
         holds_give(&hold);
-        close(fd);
+        close(load->fd);
         net_call_refuse(c, ERR_NOMEM, "out of memory");
         return;
     }
     w->disk = *disk;
     w->hold = hold;
-    w->u.load.fd = fd;
+    w->u.load.fd = load->fd;
     /* Without a share of the disk, the file itself is in memory. */
-    if (script &&
+    if (load->script &&
         !serve_afford(w, disk->budget ? request_script_memory(size) : 3 * size, &why)) {
         serve_work_abandon(w);
         net_call_refuse(c, why.code, why.text);
@@ -889,8 +889,9 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
         w->u.base.user = arena_strdup(&w->arena, net_call_meta(c)->user);
     if (arena_failed(&w->arena)) w->u.base.identity.owned = false;
     w->u.load.size = size;
-    w->u.load.script = script != NULL;
-    if (script) w->u.load.options = *script;
+    w->u.load.script = load->script;
+    w->u.load.if_empty = load->if_empty;
+    w->u.load.options = load->options;
     w->life_ms = router_now_ms(router);
     list_push_back(&router->loads, &w->link);
     router_tick(router);
@@ -898,11 +899,11 @@ static void serve_start_load(struct router *router, struct net_call *c, int fd,
     router_submit(router, &w->u.base);
 }
 
-void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                const struct script_options *script, const struct share *disk,
+void serve_load(struct router *router, struct net_call *c,
+                const struct request_load *load, const struct share *disk,
                 struct hold hold)
 {
-    serve_start_load(router, c, fd, size, script, disk, hold, NULL);
+    serve_start_load(router, c, load, disk, hold, NULL);
 }
 
 static void serve_script(struct net_call *c, const ProtobufCMessage *message,
@@ -937,8 +938,10 @@ static void serve_script(struct net_call *c, const ProtobufCMessage *message,
         options.counters.changes = q->counters->changes;
         options.counters.total = q->counters->total;
     }
-    serve_start_load(router, c, fd, q->sql.len, &options, &(struct share){0}, hold,
-                     has_id ? &id : NULL);
+    struct request_load load = {
+        .script = true, .fd = fd, .size = q->sql.len, .options = options};
+
+    serve_start_load(router, c, &load, &(struct share){0}, hold, has_id ? &id : NULL);
 }
 
 static void serve_on_script(struct net_call *c, const ProtobufCMessage *message)

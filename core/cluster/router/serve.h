@@ -76,9 +76,9 @@ struct answer {       /* until it has been sent, and is kept no more */
 };
 
 /* Begin a load that came from another node: the call, the file, its share of the disk
- * and its hold pass to it.  script is NULL for a SQLite file. */
-void serve_load(struct router *router, struct net_call *c, int fd, uint64_t size,
-                const struct script_options *script, const struct share *disk,
+ * and its hold pass to it.  load->base is ignored. */
+void serve_load(struct router *router, struct net_call *c,
+                const struct request_load *load, const struct share *disk,
                 struct hold hold);
 
 /* Node thread, with no statement running: drop unsent results and reset the writer. */

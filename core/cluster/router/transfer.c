@@ -39,7 +39,7 @@ struct transfer {
     bool ended; /* load: the last chunk is here */
     bool loads;
     bool full; /* backup: piece waits for the wire */
-    bool script;
+    bool script, if_empty;
     struct script_options options;
     uint64_t life_ms; /* when it last made progress; before a backup is there, when the
                          caller was told so */
@@ -136,12 +136,13 @@ static void transfer_all_here(struct transfer *t)
 {
     struct router *router = t->router;
     struct net_call *c = t->call;
-    uint64_t size = t->offset;
-    struct script_options options = t->options;
-    const struct script_options *script = t->script ? &options : NULL;
+    struct request_load load = {.script = t->script,
+                                .if_empty = t->if_empty,
+                                .fd = t->fd,
+                                .size = t->offset,
+                                .options = t->options};
     struct share disk = t->disk;
     struct hold hold = t->hold;
-    int fd = t->fd;
 
     if (!permit_still_holds(router, c, request_kinds[REQUEST_LOAD].needs)) {
         transfer_free(t);
@@ -152,7 +153,7 @@ static void transfer_all_here(struct transfer *t)
     t->disk = (struct share){0};
     t->hold = (struct hold){0};
     transfer_free(t);
-    serve_load(router, c, fd, size, script, &disk, hold);
+    serve_load(router, c, &load, &disk, hold);
 }
 
 /* So much has come in all.  A byte now and then is no progress. */
@@ -191,6 +192,7 @@ static void transfer_load_message(struct net_call *c, const ProtobufCMessage *me
     uint8_t *piece;
 
     t->script = t->script || m->script;
+    t->if_empty = t->if_empty || m->if_empty;
     if (m->script)
         t->options = (struct script_options){.transaction = m->transaction,
                                              .max_steps = m->max_steps,

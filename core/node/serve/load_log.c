@@ -198,6 +198,7 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
             m.size = script ? 0 : size;
             m.script_size = script ? size : 0;
             m.script = script;
+            m.if_empty = l->request->if_empty;
             m.crc32c = crc;
             m.sqlite = load_log_sqlite(l);
         }

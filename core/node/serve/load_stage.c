@@ -107,6 +107,7 @@ bool load_stage(struct loading *l, int fd, const char *path)
         m.load = rand_entropy();
         m.last = true;
         m.size = g.size;
+        m.if_empty = l->request->if_empty;
         m.sqlite = load_log_sqlite(l);
         g.was_proposed = load_log_staged(l, &m);
     }

@@ -70,6 +70,7 @@ static enum err database_upload(int fd, struct why *why)
 
     if (data == MAP_FAILED) return why_errno(why, "cannot read the database");
     upload.chunk.data.data = data;
+    upload.chunk.if_empty = true;
     call.request = database_next_chunk(&upload);
     bool loaded = nodes_call(&call);
 

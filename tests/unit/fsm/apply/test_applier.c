@@ -119,6 +119,27 @@ static void chunked_sql_is_applied_only_from_its_version_on(void **state)
     }
 }
 
+/* The file is no database, so a load that passes the check fails its checksum. */
+static void a_load_requires_an_empty_database_only_from_its_version_on(void **state)
+{
+    struct fixture *f = *state;
+    Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
+
+    m.last = m.if_empty = true;
+    m.size = 1;
+    assert_int_equal(dbconn_exec(f->db->w, "CREATE TABLE t(a)"), SQLITE_OK);
+    for (unsigned known = 0; known <= 1; known++) {
+        struct request_execute c = {0};
+        struct why why = {0};
+
+        f->rules = DB_RULES_LOAD_IF_EMPTY - 1 + known;
+        assert_int_equal(
+            apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
+            ERR_OK);
+        assert_int_equal(c.base.why.code, known ? ERR_CONFLICT : ERR_INVALID);
+    }
+}
+
 static void write_something(struct fixture *f)
 {
     Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
@@ -624,6 +645,8 @@ int main(void)
             an_entry_is_abandoned_if_its_client_left_or_cancelled, setup, teardown),
         cmocka_unit_test_setup_teardown(the_responded_index_rises_only_after_the_response,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_load_requires_an_empty_database_only_from_its_version_on, setup, teardown),
         cmocka_unit_test_setup_teardown(chunked_sql_is_applied_only_from_its_version_on,
                                         setup, teardown),
     };
