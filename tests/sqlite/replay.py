@@ -119,6 +119,7 @@ class JsonReplay(Replay):
     def __init__(self, *args):
         super().__init__(*args)
         self.pending = []
+        self.http.request([("PRAGMA foreign_keys=OFF", [])])  # a load leaves them on
 
     def flush(self):
         if not self.pending:
