@@ -62,7 +62,7 @@ enum {
     HEARTBEAT_MS = 100,
     LEASE_MS = 80,
     GRANTS = 64,
-    TERMS_MAX = 4096,
+    TERMS_MAX = 32768, /* each start that finds a corrupt log may skip 1,000 */
     FIRST_CLUSTER = 1,
     MS = 1000 /* microseconds */
 };

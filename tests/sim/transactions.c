@@ -17,7 +17,7 @@
  * still holds the lease when its COMMIT is proposed must not conflict.
  *
  * In some runs most or all take row locks, and wait, deadlock and move to newer snapshots. If all
- * do, none may find at COMMIT that its results have changed.
+ * do, none may find at COMMIT that its results have changed, unless the leader has changed.
  *
  * In some runs a few set heartbeat, so that the notice of replays comes and goes.
  */
@@ -52,6 +52,7 @@ struct tx {
     int tries;
     bool immediate, leased; /* requests the write lease; held it until its COMMIT */
     bool locking;
+    uint64_t elections; /* before it began; a later one ends its locks */
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
     int n_read;
@@ -162,7 +163,8 @@ static void commit_answered(struct sim *w, const struct call *c)
     if (t->leased && code == ERR_ABORTED &&
         strstr(c->q.base.why.text, "transaction conflict"))
         sim_violated(w, "transaction %" PRIu64 " conflicts under the write lease", t->id);
-    if (all_lock(w) && strstr(c->q.base.why.text, "another write changed data"))
+    if (all_lock(w) && t->elections == w->stats.elections &&
+        strstr(c->q.base.why.text, "another write changed data"))
         sim_violated(w, "transaction %" PRIu64 " conflicts under row locks", t->id);
     if (code != ERR_OK && code != ERR_ABORTED) return;
     t->committed |= code == ERR_OK;
@@ -383,6 +385,7 @@ static struct tx *add(struct sim *w)
     w->txs[w->n_txs++] = t;
     w->open_txs++;
     t->id = w->n_txs;
+    t->elections = w->stats.elections;
     snprintf(t->names[STEP_OPEN], REQUEST_TX_MAX, "%032" PRIx64, t->id);
     return t;
 }
