@@ -1,4 +1,5 @@
 """Permissions that name tables [table-permissions]."""
+import contextlib
 import json
 import os
 import random
@@ -380,23 +381,23 @@ def test_no_result_depends_on_a_forbidden_table(cluster, tmp_path, rounds):
     seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
     print("SEED", seed)
     generator, app, runs = Generator(seed), User(start(cluster, tmp_path, USERS), "app"), []
-    requests = [generator.request(n) for n in range(int(os.environ.get("ROUNDS") or rounds))]
     own = [f"CREATE TABLE app_{name}(k, v)" for name in ("a", "b", "out")]
     own += ["CREATE TABLE app_in(v)", "INSERT INTO app_a VALUES(1, 1), (2, 2)", "INSERT INTO app_b VALUES(2, 2), (3, 3)"]
+    plain, requests, permitted = sqlite3.connect(":memory:"), [], {}
+    plain.executescript(";".join(own))
+    # Few random queries are permitted, so some seeds need more rounds.
+    while len(requests) < int(os.environ.get("ROUNDS") or rounds) or len(permitted) < 5:
+        requests.append(request := generator.request(len(requests)))
+        with contextlib.suppress(sqlite3.OperationalError):
+            if len(request) == 1:
+                permitted[request[0]] = sorted(map(list, plain.execute(request[0])))
+    plain.close()
     app.node.execute(*own, "CREATE TABLE secret(k, v)", "CREATE VIEW hidden AS SELECT * FROM secret")
     for secrets in "DELETE FROM secret", f"INSERT INTO secret VALUES(1, 1), (2, '{CANARY}')":
         app.node.execute(secrets, "DELETE FROM app_in", *(f"DROP VIEW IF EXISTS {view}" for view in generator.views))
         runs.append([app.post("/db/request", request).results for request in requests])
-    plain, permitted = sqlite3.connect(":memory:"), 0
-    plain.executescript(";".join(own))
     for request, first, second in zip(requests, *runs, strict=True):
         assert first == second, request
-        if len(request) == 1:
-            try:
-                rows = [list(row) for row in plain.execute(request[0])]
-            except sqlite3.OperationalError:
-                continue
-            assert "error" not in first[0] and sorted(first[0].get("values", [])) == sorted(rows), request
-            permitted += 1
-    plain.close()
-    assert permitted and "not authorized" in str(runs)
+        if request[0] in permitted:
+            assert "error" not in first[0] and sorted(first[0].get("values", [])) == permitted[request[0]], request
+    assert "not authorized" in str(runs)
