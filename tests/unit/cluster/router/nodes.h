@@ -156,23 +156,21 @@ static inline void node_down(struct member_node *m)
 static inline struct nodes *nodes_new(size_t count)
 {
     struct nodes *s = calloc(1, sizeof *s);
-    char dir[] = "forward-XXXXXX";
 
     assert_non_null(s);
-    assert_non_null(mkdtemp(dir));
-    strcpy(s->dir, dir);
+    strcpy(s->dir, "forward-XXXXXX");
+    assert_non_null(mkdtemp(s->dir));
     s->count = count;
     for (size_t i = 0; i < count; i++) {
         struct member_node *m = &s->n[i];
-        const unsigned number = (unsigned)(i + 1) % 100;
 
-        snprintf(m->id, sizeof m->id, "n%u", number);
-        snprintf(m->dir, sizeof m->dir, "%s/n%u", dir, number);
+        snprintf(m->id, sizeof m->id, "n%u", (unsigned)(i + 1) % 100);
+        snprintf(m->dir, sizeof m->dir, "%s/%s", s->dir, m->id);
         assert_int_equal(mkdir(m->dir, 0700), 0);
         snprintf(m->bind, sizeof m->bind, "127.0.0.1:%u", free_port());
         strcpy(m->addr, m->bind);
-        snprintf(m->http, sizeof m->http, "127.0.0.1:%u", 14000 + number);
-        snprintf(m->url, sizeof m->url, "http://127.0.0.1:%u", 14000 + number);
+        snprintf(m->http, sizeof m->http, "127.0.0.1:%u", (unsigned)(14001 + i) % 65536);
+        snprintf(m->url, sizeof m->url, "http://%s", m->http);
         assert_int_equal(metrics_new(&m->metrics), ERR_OK);
         if (getenv("LOG"))
             assert_int_equal(logger_new(&m->logger, 2, LOGGER_DEBUG), ERR_OK);

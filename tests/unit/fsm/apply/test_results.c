@@ -217,7 +217,7 @@ static bool pass_on(struct results_writer *w)
 static void rows_are_handed_on_in_pieces(void **state)
 {
     const struct row_column col = {"x", NULL, NULL};
-    char thousand[1000] = {0};
+    char thousand[1000];
     struct db_value v = text(thousand, sizeof thousand);
     struct text_sink sink;
     struct results_reader r;
