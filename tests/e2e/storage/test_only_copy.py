@@ -19,11 +19,15 @@ CHANGED, UNCHANGED = 701, 3334  # pages, since the snapshot
 EXPECTED = [ROWS, 2100]
 
 
-def prepare(leader, node=None, whole_log=False):
+def fill(leader):
+    leader.execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, zeroblob(3500) FROM ({NUMBERS % ROWS})")
+
+
+def prepare(leader, node=None):
     """Afterwards, only the node's file and its WAL have every write without the snapshot."""
     node = node or leader
-    leader.execute("CREATE TABLE t(n, v)", f"INSERT INTO t SELECT 0, zeroblob(3500) FROM ({NUMBERS % ROWS})")
-    for _ in range(0 if whole_log else 20):  # more than a segment
+    fill(leader)
+    for _ in range(20):  # more than a segment
         leader.execute(["SELECT length(?)", base64.b85encode(os.urandom(1 << 20)).decode()])
     leader.execute("CREATE TABLE filled(v)")
     node.wait_rows("SELECT count(*) FROM sqlite_schema", [[2]])
@@ -100,11 +104,14 @@ def test_without_space_for_both_files_the_snapshot_is_checked_first(node, disk):
 
 @pytest.mark.exhaustive
 def test_a_rebuild_reads_the_snapshot_once(node):
-    prepare(node.start(*FLAGS), whole_log=True).kill()
-    assert total_in(node.in_data("db.sqlite")) == EXPECTED
+    """Only one row is replayed: the checkpoints of a longer replay would add reads that depend on timing."""
+    fill(node.start(*FLAGS))
+    snapshot(ready_to_checkpoint(node))
+    node.execute("UPDATE t SET n = 1 WHERE rowid = 1")
+    assert total_in(node.kill().in_data("db.sqlite")) == [ROWS, 1]
     node.start()
-    assert "node restored in" in node.log() and io_bytes(node)["rchar"] < 1.9 * ROWS * PAGE + log_bytes(node)
-    assert node.query(TOTAL) == [EXPECTED] and node.one("PRAGMA integrity_check") == "ok" and "corrupt" not in node.log()
+    assert "node restored in" in node.log() and io_bytes(node)["rchar"] < 1.5 * ROWS * PAGE + log_bytes(node)
+    assert node.query(TOTAL) == [[ROWS, 1]] and node.one("PRAGMA integrity_check") == "ok" and "corrupt" not in node.log()
 
 
 def log_bytes(node):
