@@ -232,6 +232,7 @@ static void a_slow_taker_stops_the_sender(void **state)
     }
     slow.pause = false;
     net_request_resume(r);
+    for (size_t i = 40; i < 3000; i++) WAIT(&w, slow.got.messages >= i);
     WAIT(&w, slow.got.done);
     assert_int_equal(slow.got.messages, 3000);
     assert_int_equal(slow.got.why.code, ERR_OK);
