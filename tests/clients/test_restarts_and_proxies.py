@@ -104,7 +104,8 @@ def test_rolling_restarts_hang_no_client_and_apply_each_write_once(brisk, cluste
 
 @pytest.mark.parametrize("restarts", [3, pytest.param(60, marks=pytest.mark.soak)])
 def test_rolling_restarts_fail_no_short_transaction(cluster, go_writer, js, restarts):  # noqa: F811
-    nodes = cluster.start().nodes
+    # Drizzle sends no heartbeats, and a busy machine can pause it for longer than the default.
+    nodes = cluster.start(3, "-tx-lease-idle-timeout", "5s").nodes
     url = hosts(*nodes) + "?tls=false"
     commands = [[go_writer, "-planned", url], [sys.executable, HERE / "writer.py", "django", url]]
     names = ["go", "go-transaction", "go-once", "django-1", "django-2"]
