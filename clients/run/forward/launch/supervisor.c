@@ -23,7 +23,7 @@ struct supervisor {
     const char *path;
     char marker[PATH_MAX + 32];
     char witness[32];
-    struct pollfd witness_opens; /* fd is -1 if it cannot be watched */
+    int witness_opens; /* from inotify; -1 if it cannot be watched */
     struct copy_watch copies;
     struct unreached unreached;
     sigset_t signals;
@@ -33,9 +33,11 @@ struct supervisor {
 };
 
 /* Without inotify, it is assumed. */
-static bool supervisor_has_opened(struct supervisor *s)
+static bool supervisor_has_opened(const struct supervisor *s)
 {
-    return s->witness_opens.fd < 0 || poll(&s->witness_opens, 1, 0) != 0;
+    struct pollfd opens = {.fd = s->witness_opens, .events = POLLIN};
+
+    return opens.fd < 0 || poll(&opens, 1, 0) != 0;
 }
 
 /* Does the program write another database, while the cluster has no tables? */
@@ -128,7 +130,7 @@ static void supervisor_create_witness(struct supervisor *s)
     close(fd);
     setenv(PLACEHOLDER_WITNESS_VARIABLE, s->witness, 1);
     fd = inotify_init1(IN_CLOEXEC);
-    if (inotify_add_watch(fd, s->witness, IN_OPEN) >= 0) s->witness_opens.fd = fd;
+    if (inotify_add_watch(fd, s->witness, IN_OPEN) >= 0) s->witness_opens = fd;
 }
 
 static void supervisor_check_witness(struct supervisor *s)
@@ -147,7 +149,7 @@ int supervisor_run(char **command, const char *path, bool has_tables)
     struct supervisor s = {.path = path,
                            .has_tables = has_tables,
                            .witness = "/tmp/rqlite-run-XXXXXX",
-                           .witness_opens = {.fd = -1, .events = POLLIN}};
+                           .witness_opens = -1};
     /* A driver that avoids libc leaves one trace: it opens the placeholder for writing. */
     struct pollfd writers = {.fd = inotify_init1(IN_CLOEXEC), .events = POLLIN};
     sigset_t original;
