@@ -24,6 +24,8 @@ WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prot
             -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
 # What Debian builds its packages with.  Some of it depends on the processor.
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
+# C23, which the compilers of Debian 12 know by its draft name.
+STANDARD  := $(or $(call takes,-std=c23),-std=c2x)
 # Level 3 needs GCC 12.
 FORTIFY   := $(if $(call takes,-O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -include features.h),3,2)
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
@@ -42,7 +44,7 @@ OPT_cross   := $(OPT_release)
 LINK_cross  := $(LINK_release)
 # See deploy/build/sqlite.mk.
 SQLITE_LIB = $(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a
-FLAGS    := -std=c17 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
+FLAGS    := $(STANDARD) -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp -Ibuild/sqlite $(EXTRA_FLAGS)
 REQUIRED_PC := libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
 LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))

@@ -60,7 +60,7 @@ rqlite-run-bundle: $(RUN_TARBALL)
 # The linker's warnings are about dlopen() and name lookups, for which static/standalone.c provides.
 $(RUN_BUNDLE)/bin/rqlite-run: $(RUN_LAUNCHER) $(call RUN_OBJ,static) $(RUN_COMMON)
 	$(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) $(LDFLAGS) -static-pie -s -o $@ \
-	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(LAUNCHER_PC)) -lm 2>$(PIC)/run-static.log || \
+	    -Wl,--gc-sections $^ $(call RUN_STATIC,$(LAUNCHER_PC)) -lm &>$(PIC)/run-static.log || \
 	    { cat $(PIC)/run-static.log >&2; false; }
 $(RUN_TARBALL): $(RUN_BUNDLE)/bin/rqlite-run $(RUN_LIBS) LICENSE
 	@install -D -s --strip-program=$(STRIP) -t $(RUN_BUNDLE)/lib/rqlite-run $(RUN_LIBS)
