@@ -38,7 +38,7 @@ deps-packaging: ## install dependencies of the image and package tests
 # All that `make test` takes from PyPI. Debian's protobuf is too old for the Python driver.
 build/python-driver/installed: clients/python/pyproject.toml
 	rm -rf $(@D)
-	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.0' 'protobuf>=4.25'
+	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.0' 'protobuf>=7.35.1'
 	touch $@
 
 $(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)

@@ -2,7 +2,7 @@
 
 CLIENTS_ENV := $(CURDIR)/build/clients
 
-PACKAGES_CLIENTS  := python3-venv git openssl ca-certificates nginx haproxy \
+PACKAGES_CLIENTS  := $(PGO_PACKAGES) python3-venv git openssl ca-certificates nginx haproxy \
     $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm) \
     sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
@@ -13,7 +13,8 @@ DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/git
 
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST) \
+	    build/pgo-driver/installed
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e $(abspath $(CLIENT_TESTS))
 

@@ -2,7 +2,8 @@ from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -101,7 +102,7 @@ class Request(_message.Message):
     busy_timeout_ms: int
     packed: bool
     tag: str
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: bool = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., tag: _Optional[str] = ...) -> None: ...
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: _Optional[bool] = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
     __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
@@ -197,7 +198,7 @@ class RunRequest(_message.Message):
     column_origins: bool
     random_key: bytes
     ignores_time_zone: bool
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: bool = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: bool = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: bool = ..., serial: _Optional[int] = ..., retry: bool = ..., concurrent: bool = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: bool = ..., transaction_temp: bool = ..., abort: bool = ..., detach: bool = ..., close: bool = ..., describe: bool = ..., query_only: bool = ..., heartbeat: bool = ..., replay: bool = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: bool = ..., snapshot_index: _Optional[int] = ..., needs_lease: bool = ..., ordered_rowids: bool = ..., many_parameters: bool = ..., like_skips_blobs: bool = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: bool = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: bool = ...) -> None: ...
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., serial: _Optional[int] = ..., retry: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: _Optional[bool] = ..., transaction_temp: _Optional[bool] = ..., abort: _Optional[bool] = ..., detach: _Optional[bool] = ..., close: _Optional[bool] = ..., describe: _Optional[bool] = ..., query_only: _Optional[bool] = ..., heartbeat: _Optional[bool] = ..., replay: _Optional[bool] = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: _Optional[bool] = ..., snapshot_index: _Optional[int] = ..., needs_lease: _Optional[bool] = ..., ordered_rowids: _Optional[bool] = ..., many_parameters: _Optional[bool] = ..., like_skips_blobs: _Optional[bool] = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: _Optional[bool] = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: _Optional[bool] = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")
@@ -241,7 +242,7 @@ class Connection(_message.Message):
     final: bool
     read_index: int
     write_index: int
-    def __init__(self, state: _Optional[bytes] = ..., autocommit: bool = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: bool = ..., has_temp: bool = ..., temp_lost: bool = ..., final: bool = ..., read_index: _Optional[int] = ..., write_index: _Optional[int] = ...) -> None: ...
+    def __init__(self, state: _Optional[bytes] = ..., autocommit: _Optional[bool] = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: _Optional[bool] = ..., has_temp: _Optional[bool] = ..., temp_lost: _Optional[bool] = ..., final: _Optional[bool] = ..., read_index: _Optional[int] = ..., write_index: _Optional[int] = ...) -> None: ...
 
 class Description(_message.Message):
     __slots__ = ("parameters", "read_only", "tables")
@@ -259,7 +260,7 @@ class Description(_message.Message):
     parameters: _containers.RepeatedScalarFieldContainer[str]
     read_only: bool
     tables: Description.Tables
-    def __init__(self, parameters: _Optional[_Iterable[str]] = ..., read_only: bool = ..., tables: _Optional[_Union[Description.Tables, str]] = ...) -> None: ...
+    def __init__(self, parameters: _Optional[_Iterable[str]] = ..., read_only: _Optional[bool] = ..., tables: _Optional[_Union[Description.Tables, str]] = ...) -> None: ...
 
 class Response(_message.Message):
     __slots__ = ("results", "session", "connection", "description", "stateless", "misses")
@@ -275,7 +276,7 @@ class Response(_message.Message):
     description: Description
     stateless: bool
     misses: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., connection: _Optional[_Union[Connection, _Mapping]] = ..., description: _Optional[_Union[Description, _Mapping]] = ..., stateless: bool = ..., misses: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[Result, _Mapping]]] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., connection: _Optional[_Union[Connection, _Mapping]] = ..., description: _Optional[_Union[Description, _Mapping]] = ..., stateless: _Optional[bool] = ..., misses: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Result(_message.Message):
     __slots__ = ("statement", "columns", "rows", "packed_rows", "last_insert_id", "rows_affected", "error")
@@ -315,7 +316,7 @@ class ColumnOrigin(_message.Message):
     column: str
     not_null: bool
     auto_increment: bool
-    def __init__(self, table: _Optional[str] = ..., column: _Optional[str] = ..., not_null: bool = ..., auto_increment: bool = ...) -> None: ...
+    def __init__(self, table: _Optional[str] = ..., column: _Optional[str] = ..., not_null: _Optional[bool] = ..., auto_increment: _Optional[bool] = ...) -> None: ...
 
 class Row(_message.Message):
     __slots__ = ("values",)
@@ -359,7 +360,7 @@ class ChangesRequest(_message.Message):
     tables: _containers.RepeatedScalarFieldContainer[str]
     ddl: bool
     cluster_id: int
-    def __init__(self, since: _Optional[int] = ..., snapshot: bool = ..., tables: _Optional[_Iterable[str]] = ..., ddl: bool = ..., cluster_id: _Optional[int] = ...) -> None: ...
+    def __init__(self, since: _Optional[int] = ..., snapshot: _Optional[bool] = ..., tables: _Optional[_Iterable[str]] = ..., ddl: _Optional[bool] = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class ChangesResponse(_message.Message):
     __slots__ = ("changes", "position", "snapshot", "cluster_id")
@@ -371,7 +372,7 @@ class ChangesResponse(_message.Message):
     position: int
     snapshot: bool
     cluster_id: int
-    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: bool = ..., cluster_id: _Optional[int] = ...) -> None: ...
+    def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[int] = ..., snapshot: _Optional[bool] = ..., cluster_id: _Optional[int] = ...) -> None: ...
 
 class Change(_message.Message):
     __slots__ = ("op", "table", "new_row_id", "old_row_id", "columns", "before", "after", "sql", "position", "time_ms", "legacy_alter_table", "foreign_keys")
@@ -413,7 +414,7 @@ class Change(_message.Message):
     time_ms: int
     legacy_alter_table: bool
     foreign_keys: bool
-    def __init__(self, op: _Optional[_Union[Change.Op, str]] = ..., table: _Optional[str] = ..., new_row_id: _Optional[int] = ..., old_row_id: _Optional[int] = ..., columns: _Optional[_Iterable[str]] = ..., before: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., after: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., sql: _Optional[str] = ..., position: _Optional[int] = ..., time_ms: _Optional[int] = ..., legacy_alter_table: bool = ..., foreign_keys: bool = ...) -> None: ...
+    def __init__(self, op: _Optional[_Union[Change.Op, str]] = ..., table: _Optional[str] = ..., new_row_id: _Optional[int] = ..., old_row_id: _Optional[int] = ..., columns: _Optional[_Iterable[str]] = ..., before: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., after: _Optional[_Iterable[_Union[Value, _Mapping]]] = ..., sql: _Optional[str] = ..., position: _Optional[int] = ..., time_ms: _Optional[int] = ..., legacy_alter_table: _Optional[bool] = ..., foreign_keys: _Optional[bool] = ...) -> None: ...
 
 class BackupRequest(_message.Message):
     __slots__ = ("format", "tables", "local")
@@ -433,7 +434,7 @@ class BackupRequest(_message.Message):
     format: BackupRequest.Format
     tables: _containers.RepeatedScalarFieldContainer[str]
     local: bool
-    def __init__(self, format: _Optional[_Union[BackupRequest.Format, str]] = ..., tables: _Optional[_Iterable[str]] = ..., local: bool = ...) -> None: ...
+    def __init__(self, format: _Optional[_Union[BackupRequest.Format, str]] = ..., tables: _Optional[_Iterable[str]] = ..., local: _Optional[bool] = ...) -> None: ...
 
 class Chunk(_message.Message):
     __slots__ = ("data", "if_empty")
@@ -441,7 +442,7 @@ class Chunk(_message.Message):
     IF_EMPTY_FIELD_NUMBER: _ClassVar[int]
     data: bytes
     if_empty: bool
-    def __init__(self, data: _Optional[bytes] = ..., if_empty: bool = ...) -> None: ...
+    def __init__(self, data: _Optional[bytes] = ..., if_empty: _Optional[bool] = ...) -> None: ...
 
 class LoadResponse(_message.Message):
     __slots__ = ("warning",)
@@ -487,7 +488,7 @@ class ActivityItem(_message.Message):
     lease: bool
     cancelled: bool
     blocked_by: str
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., user: _Optional[str] = ..., sql: _Optional[str] = ..., elapsed_ms: _Optional[int] = ..., node: _Optional[str] = ..., state: _Optional[str] = ..., waiting_for: _Optional[str] = ..., transaction: _Optional[str] = ..., lease: bool = ..., cancelled: bool = ..., blocked_by: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., user: _Optional[str] = ..., sql: _Optional[str] = ..., elapsed_ms: _Optional[int] = ..., node: _Optional[str] = ..., state: _Optional[str] = ..., waiting_for: _Optional[str] = ..., transaction: _Optional[str] = ..., lease: _Optional[bool] = ..., cancelled: _Optional[bool] = ..., blocked_by: _Optional[str] = ...) -> None: ...
 
 class CancelRequest(_message.Message):
     __slots__ = ("id", "tag", "serial")
@@ -537,7 +538,7 @@ class ClusterHealth(_message.Message):
     certificate_node: str
     wrong_clocks: _containers.RepeatedScalarFieldContainer[str]
     time_unix_ms: int
-    def __init__(self, voters: _Optional[int] = ..., spare_voters: _Optional[int] = ..., unavailable: _Optional[_Iterable[_Union[UnavailableVoter, _Mapping]]] = ..., split: bool = ..., certificate_expiry_unix: _Optional[int] = ..., certificate_node: _Optional[str] = ..., wrong_clocks: _Optional[_Iterable[str]] = ..., time_unix_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, voters: _Optional[int] = ..., spare_voters: _Optional[int] = ..., unavailable: _Optional[_Iterable[_Union[UnavailableVoter, _Mapping]]] = ..., split: _Optional[bool] = ..., certificate_expiry_unix: _Optional[int] = ..., certificate_node: _Optional[str] = ..., wrong_clocks: _Optional[_Iterable[str]] = ..., time_unix_ms: _Optional[int] = ...) -> None: ...
 
 class UnavailableVoter(_message.Message):
     __slots__ = ("id", "full", "lasting")
@@ -547,4 +548,4 @@ class UnavailableVoter(_message.Message):
     id: str
     full: bool
     lasting: bool
-    def __init__(self, id: _Optional[str] = ..., full: bool = ..., lasting: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., full: _Optional[bool] = ..., lasting: _Optional[bool] = ...) -> None: ...
