@@ -5,7 +5,8 @@ from __future__ import annotations
 import sqlite3
 import weakref
 from collections import deque
-from typing import Any, Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
+from typing import Any
 
 from . import _options, _sql, _values, errors
 from ._functions import Functions
@@ -189,7 +190,7 @@ class BaseCursor:
             self._reply = reply
             parsed, self.description = _values.columns(*columns)
             if detect_types := connection._options.detect_types:
-                names, self._converters = zip(*[_values.describe(column, detect_types) for column in parsed])
+                names, self._converters = zip(*[_values.describe(column, detect_types) for column in parsed], strict=True)
                 self.description = _values.description(names)
 
     async def _executemany(self, sql: str, rows: Iterable[_values.Parameters]) -> None:

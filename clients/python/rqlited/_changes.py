@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections import deque
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, Sequence
+from typing import Any
 
 from . import _values, errors
 from . import database_pb2 as pb
@@ -30,7 +31,7 @@ class Change:
 
 
 def _decode(change: pb.Change) -> Change:
-    before, after = (dict(zip(change.columns, map(_values.decode, row))) or None for row in (change.before, change.after))
+    before, after = (dict(zip(change.columns, map(_values.decode, row), strict=False)) or None for row in (change.before, change.after))
     return Change(pb.Change.Op.Name(change.op).lower(), change.table, before, after, change.old_row_id,
                   change.new_row_id, change.sql, change.position, change.time_ms, change.legacy_alter_table, change.foreign_keys)
 

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 import sqlite3
 import struct
+from collections.abc import Sequence
 from functools import lru_cache
-from typing import Any, Sequence
+from typing import Any
 
 from . import database_pb2 as pb
 

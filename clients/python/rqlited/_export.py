@@ -5,9 +5,10 @@ from __future__ import annotations
 import os
 import sqlite3
 import tempfile
+from collections.abc import Iterator
 from contextlib import closing
 from importlib import import_module
-from typing import Any, Iterator
+from typing import Any
 
 from . import database_pb2 as pb
 from ._remote import Remote

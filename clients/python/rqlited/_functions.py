@@ -5,7 +5,8 @@ from __future__ import annotations
 import secrets
 import sqlite3
 import time
-from typing import Any, Callable, NamedTuple
+from collections.abc import Callable
+from typing import Any, NamedTuple
 
 from . import _encode, _sql, errors
 from . import database_pb2 as pb
@@ -53,7 +54,7 @@ def _evaluate(function: _Function, values: list[pb.Value]) -> bytes:
     if function.call is None or "raw_text" in kinds:
         return pb.Call(error=_FAILED).SerializeToString()
     try:
-        result = function.call(*[kind and getattr(value, kind) for value, kind in zip(values, kinds)])
+        result = function.call(*[kind and getattr(value, kind) for value, kind in zip(values, kinds, strict=True)])
         return _TRUTHS[result] if isinstance(result, bool) else _outcome(result)
     except Exception as error:
         return pb.Call(error=_TOO_BIG if isinstance(error, OverflowError) else _FAILED).SerializeToString()

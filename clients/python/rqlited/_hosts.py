@@ -6,9 +6,10 @@ Each address of a listed name is a host of its own.
 from __future__ import annotations
 
 import ipaddress
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from time import monotonic
-from typing import Any, Awaitable, Callable, NamedTuple
+from typing import Any, NamedTuple
 
 Resolver = Callable[[str], Awaitable[Any]]
 

@@ -5,9 +5,10 @@ from __future__ import annotations
 import sqlite3
 import threading
 import time
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Callable, Coroutine
+from typing import Any
 
 from ._transport import BlockingTransport, Transport, run_blocking
 

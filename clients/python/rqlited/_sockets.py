@@ -8,8 +8,9 @@ import os
 import socket
 import ssl
 from collections import deque
+from collections.abc import Awaitable
 from contextlib import suppress
-from typing import Any, Awaitable
+from typing import Any
 
 if os.name == "posix":
     import posix  # eventlet replaces os.read() and os.write() with functions that wait
@@ -33,8 +34,8 @@ def _configure(connected: Any) -> None:
 async def _within(timeout: float | None, operation: Awaitable[Any]) -> Any:
     try:
         return await asyncio.wait_for(operation, timeout)
-    except asyncio.TimeoutError:
-        raise socket.timeout("timed out") from None
+    except TimeoutError:  # asyncio gives it no message
+        raise TimeoutError("timed out") from None
 
 
 class BlockingSocket:
@@ -73,7 +74,7 @@ class BlockingSocket:
                 pass
         try:
             return self._socket.send(data)
-        except socket.timeout:
+        except TimeoutError:
             return 0
 
     def pending(self) -> bytes | None:
@@ -91,7 +92,7 @@ class BlockingSocket:
             if timeout != TICK:
                 self._socket.settimeout(timeout)
             return self._socket.recv(_READ_BYTES)
-        except (socket.timeout, BlockingIOError, ssl.SSLWantReadError):
+        except (TimeoutError, BlockingIOError, ssl.SSLWantReadError):
             return None
         finally:
             if timeout != TICK:

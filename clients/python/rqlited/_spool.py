@@ -5,8 +5,9 @@ from __future__ import annotations
 import sqlite3
 import tempfile
 from collections import deque
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import IO, Any, Iterable
+from typing import IO, Any
 
 _BATCHES_IN_MEMORY = 64  # about 4 MiB
 

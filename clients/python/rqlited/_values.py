@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 import sqlite3
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import repeat
 from operator import itemgetter
-from typing import Any, Callable, Iterable, Iterator, Mapping, Sequence, Union
+from typing import Any
 
 from google.protobuf.message import DecodeError
 
@@ -15,7 +16,7 @@ from . import _encode, errors
 from . import database_pb2 as pb
 from ._sql import Statement
 
-Parameters = Union[Sequence[Any], Mapping[str, Any]]
+Parameters = Sequence[Any] | Mapping[str, Any]
 Converter = Callable[[bytes], Any]
 
 # The lists of PackedRows, by kind. 0 is NULL.
@@ -92,7 +93,7 @@ def unpack(rows: pb.PackedRows, width: int, text_factory: Converter) -> list[Any
         else:
             by_kind[kind] = iter(getattr(rows, name)[:])
     sources = map(by_kind.__getitem__, first if uniform else kinds)
-    tuples = list(zip(*sources) if uniform else zip(*[map(next, sources)] * width))
+    tuples = list(zip(*sources, strict=False) if uniform else zip(*[map(next, sources)] * width, strict=False))
     if len(tuples) * width != len(kinds):
         raise errors.ResultsLost("malformed response: the values do not fill the rows")
     return tuples
@@ -142,7 +143,7 @@ class Row(Sequence[Any]):
     def __getitem__(self, key: int | slice | str) -> Any:
         if not isinstance(key, str):
             return self._values[key]
-        for column, value in zip(self._description, self._values):
+        for column, value in zip(self._description, self._values, strict=False):
             if column[0].lower() == key.lower():
                 return value
         raise IndexError(f"no column named {key!r}")
@@ -157,4 +158,4 @@ class Row(Sequence[Any]):
         return hash((self._description, self._values))
 
     def __repr__(self) -> str:
-        return f"<Row {dict(zip(self.keys(), self._values))}>"
+        return f"<Row {dict(zip(self.keys(), self._values, strict=False))}>"

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from abc import ABC, abstractmethod
-from typing import Any, AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence, TypeVar
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
+from typing import Any, TypeVar
 
 from . import _export, _options
 from ._base import BaseConnection, BaseCursor

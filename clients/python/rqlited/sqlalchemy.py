@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-from typing import Any, Callable, Coroutine
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 from sqlalchemy import __version__, event, exc, pool, util
 from sqlalchemy.dialects import registry

@@ -15,10 +15,11 @@ from __future__ import annotations
 
 import re
 import sys
+from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from types import FrameType
-from typing import Any, Iterator
+from typing import Any
 
 from django.core.exceptions import ImproperlyConfigured
 from django.db import NotSupportedError, connections

@@ -7,8 +7,9 @@ function is registered under a prefix, which the compiler adds.
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
 from functools import partial
-from typing import Any, Callable
+from typing import Any
 
 from django.db.backends.sqlite3 import _functions
 

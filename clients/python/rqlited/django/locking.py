@@ -6,8 +6,9 @@ READ COMMITTED: inside it, any change to their rows would make the block fail, a
 """
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, Callable, NamedTuple
+from typing import Any, NamedTuple
 
 import rqlited
 
