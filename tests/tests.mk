@@ -24,7 +24,7 @@ include tests/sqlite/sqlite.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PYTHON_LIBRARIES)
 	@T="$(T)" bash tests/released_clients/run
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
@@ -38,7 +38,7 @@ deps-packaging: ## install dependencies of the image and package tests
 # All that `make test` takes from PyPI. Debian's protobuf is too old for the Python driver.
 build/python-driver/installed: clients/python/pyproject.toml
 	rm -rf $(@D)
-	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.0' 'protobuf>=7.35.1'
+	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.2' 'protobuf>=7.35.1'
 	touch $@
 
 $(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)

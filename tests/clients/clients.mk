@@ -7,6 +7,7 @@ PACKAGES_CLIENTS  := $(PGO_PACKAGES) python3-venv git openssl ca-certificates ng
     sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
     fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
 RUN_TEST_SOURCES  := build/clients/django build/clients/mediawiki
+PYTHON_LIBRARIES  := build/clients/libsql-python build/clients/sqlalchemy-2.0
 DJANGO_LATEST     := $(if $(SOAK)$(filter soak,$(TIER)),build/clients/django-latest)
 PAGES_PROGRAMS    := $(addprefix build/clients/pages/,modernc musl better-sqlite3)
 DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/gitea build/clients/home-assistant)
@@ -14,13 +15,14 @@ DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/git
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST) \
-	    build/pgo-driver/installed
+	    $(PYTHON_LIBRARIES) build/pgo-driver/installed
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e $(abspath $(CLIENT_TESTS))
 
-# The .pth file makes the checkout's Python client importable.
+# The .pth file makes the checkout's Python client importable. venv would keep the links to another interpreter.
 build/clients/installed: tests/clients/requirements.txt
-	/usr/bin/python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check --no-compile -r $<
+	rm -rf $(@D)/bin/python* $(@D)/lib
+	python3 -m venv $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check --no-compile -r $<
 	for site in $(@D)/lib/*/site-packages; do echo ../../../../../clients/python >$$site/rqlited.pth; done
 	touch $@
 
@@ -45,13 +47,21 @@ build/clients/django: FORCE | build/clients/installed
 	    $(shell grep ^Django= tests/clients/requirements.txt); \
 	    tar -xf "$$OUT"/*.tar.gz -C "$$OUT" --no-same-owner --strip-components=1 --wildcards "*/tests/*"'
 
-# The latest Django and its tests. It needs Python 3.12, which Debian 12 lacks.
+# The latest Django and its tests.
 build/clients/django-latest: FORCE
-	@cat tests/clients/django/latest.txt | $(CACHED) 'if /usr/bin/python3 -c "import sys; sys.exit(sys.version_info < (3, 12))"; \
-	    then /usr/bin/python3 -m venv "$$OUT"; else rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge python=3.13 pip; fi; \
+	@{ python3 -VV; cat tests/clients/django/latest.txt; } | $(CACHED) 'python3 -m venv "$$OUT"; \
 	    pip() { "$$OUT/bin/python" -m pip -q --disable-pip-version-check "$$@"; }; pip install -r tests/clients/django/latest.txt; \
 	    pip download --no-deps --no-binary Django -d "$$OUT" $(shell grep ^Django= tests/clients/django/latest.txt); \
 	    tar -xf "$$OUT"/*.tar.gz -C "$$OUT" --no-same-owner --strip-components=1 --wildcards "*/tests/*"'
+
+# The older supported SQLAlchemy, for PYTHONPATH.
+build/clients/sqlalchemy-2.0: FORCE | build/clients/installed
+	@build/clients/bin/python -VV | $(CACHED) 'build/clients/bin/pip install -q --disable-pip-version-check --no-compile --no-deps \
+	    --target "$$OUT" SQLAlchemy==2.0.59'
+
+build/clients/libsql-python: FORCE | build/clients/installed
+	@{ /usr/bin/python3 -VV; cat tests/clients/libsql-python.txt; } | $(CACHED) '/usr/bin/python3 -m venv --without-pip "$$OUT"; \
+	    build/clients/bin/pip --python "$$OUT" install -q --disable-pip-version-check --no-compile -r tests/clients/libsql-python.txt'
 
 # Installing MediaWiki would add a web server and a job runner.
 build/clients/mediawiki: FORCE
@@ -79,7 +89,7 @@ build/clients/gitea: FORCE
 	@gitea --version 2>/dev/null | $(CACHED) 'if command -v gitea; then install -D -t "$$OUT/bin" "$$(command -v gitea)"; \
 	    else rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge --no-deps gitea=1.25.5; fi'
 build/clients/home-assistant: FORCE | build/clients/installed
-	@{ build/clients/bin/python --version; cat tests/clients/home-assistant.txt; } | $(CACHED) 'build/clients/bin/pip install -q \
+	@{ /usr/bin/python3 -VV; cat tests/clients/home-assistant.txt; } | $(CACHED) 'build/clients/bin/pip --python /usr/bin/python3 install -q \
 	    --disable-pip-version-check --no-compile --no-deps --target "$$OUT" -r tests/clients/home-assistant.txt'
 
 test-rqlite-run: ## test rqlite-run with Gitea, Home Assistant, more of Django's tests and all --replica variants, then under ASan and TSan

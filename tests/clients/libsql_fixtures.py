@@ -61,3 +61,18 @@ def drizzle_load(cluster, nodes=None, kinds=("insert", "batch", "transaction")):
             process.kill()
     assert process.returncode == 0, output
     load.errors = {kind: result["errors"] for kind, result in json.loads(output).items()}
+
+
+@contextmanager
+def paused_sqlalchemy(program, node):
+    """Run a program of libsql_sqlalchemy.py up to its pause, and after the block to its end."""
+    command = [Path(ROOT, "build/clients/libsql-python/bin/python"), SOURCES.with_name("libsql_sqlalchemy.py"), program,
+               f"sqlite+libsql://127.0.0.1:{node.http}"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            assert process.stdout.readline() == "paused\n"
+            yield
+            process.communicate("\n", timeout=PATIENCE)
+        finally:
+            process.kill()
+    assert process.returncode == 0

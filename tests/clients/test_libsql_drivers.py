@@ -6,10 +6,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import sqlalchemy as sa
 import toolbox
 from conftest import PATIENCE, ROOT, free_ports
-from libsql_fixtures import SOURCES, js, run  # noqa: F401 (fixture)
+from libsql_fixtures import SOURCES, js, paused_sqlalchemy, run  # noqa: F401 (fixture)
 
 
 @pytest.fixture
@@ -119,23 +118,6 @@ def test_drizzle_guide_and_migrations(js, follower):
 
 
 def test_sqlalchemy(cluster, follower):
-    engine = sa.create_engine(f"sqlite+libsql://127.0.0.1:{follower.http}")
-    table = sa.Table("items", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("name", sa.Text, unique=True),
-                     sa.Column("big", sa.BigInteger), sa.Column("data", sa.LargeBinary))
-    item = {"name": "kept", "big": 2**63 - 1, "data": b"\0\xff\xff\xfe"}
-    # The driver lacks the DB-API's Binary, which LargeBinary needs, and binds integers beyond 32 bits as floats.
-    insert = "INSERT INTO items VALUES (NULL, ?, ?, ?) RETURNING *", ("kept", str(item["big"]), item["data"])
-    table.metadata.create_all(engine)
-    assert [column["name"] for column in sa.inspect(engine).get_columns("items")] == ["id", *item]
-    with engine.begin() as connection:
-        assert connection.exec_driver_sql(*insert).all() == [(1, *item.values())]
+    with paused_sqlalchemy("items", follower):
         assert follower.one("SELECT count(*) FROM items") == 0
-    with engine.connect() as connection:
-        assert connection.execute(table.insert().values(name="rolled back")).inserted_primary_key == (2,)
-        assert connection.execute(table.update().values(big=0)).rowcount == 2
-        assert connection.scalars(table.delete().returning(table.c.data)).all() == [item["data"], None]
-        connection.rollback()
-        with pytest.raises(ValueError, match="UNIQUE constraint failed"):  # the driver's only exception class
-            connection.exec_driver_sql(*insert).all()
-    engine.dispose()
     assert_only_the_committed_row(cluster)

@@ -9,7 +9,7 @@ import rqlited.sqlalchemy  # noqa: F401 (registers the dialect)
 import sqlalchemy as sa
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
-from libsql_fixtures import js, run  # noqa: F401 (fixture)
+from libsql_fixtures import js, paused_sqlalchemy, run  # noqa: F401 (fixture)
 from sql_lines import Program
 
 REBUILD = ["PRAGMA foreign_keys=OFF", "CREATE TABLE n(id INTEGER PRIMARY KEY, name TEXT NOT NULL)", "INSERT INTO n SELECT * FROM users",
@@ -29,9 +29,8 @@ def assert_rebuilt(node):
     assert node.one("SELECT \"notnull\" FROM pragma_table_info('users') WHERE name = 'name'") == 1
 
 
-@pytest.mark.parametrize("scheme", ["rqlited", "sqlite+libsql"])
-def test_alembic(family, scheme):
-    engine = sa.create_engine(f"{scheme}://127.0.0.1:{family.http}")
+def test_alembic(family):
+    engine = sa.create_engine(f"rqlited://127.0.0.1:{family.http}")
     with engine.begin() as connection, Operations(MigrationContext.configure(connection)).batch_alter_table("users") as batch:
         batch.alter_column("name", nullable=False)
     assert_rebuilt(family)
@@ -39,6 +38,12 @@ def test_alembic(family, scheme):
         connection.exec_driver_sql("DROP TABLE users")
         connection.exec_driver_sql("DROP TABLE posts")
     engine.dispose()
+    assert family.query("SELECT name FROM sqlite_schema") == []
+
+
+def test_alembic_with_libsql(family):
+    with paused_sqlalchemy("rebuild", family):
+        assert_rebuilt(family)
     assert family.query("SELECT name FROM sqlite_schema") == []
 
 

@@ -31,10 +31,11 @@ def command(language: str) -> list[Path]:
     if language == "Django":
         return [django_python(), SOURCE / "django_locks.py"]
     project = tomllib.loads(Path(ROOT, "clients/python/pyproject.toml").read_text())["project"]
-    if not (BUILD / "python/bin/pip").exists():
-        output("/usr/bin/python3", "-m", "venv", BUILD / "python")
+    python = BUILD / "python/bin/python"
+    if not python.exists() or output(python, "-VV") != output("python3", "-VV"):
+        output("python3", "-m", "venv", "--clear", BUILD / "python")
     output(BUILD / "python/bin/pip", "install", "-r", SOURCE / "requirements.txt", *project["dependencies"])
-    return [BUILD / "python/bin/python", SOURCE / "main.py"]
+    return [python, SOURCE / "main.py"]
 
 
 def django_python() -> Path:
@@ -49,7 +50,7 @@ def describe(pgx: str) -> dict[str, str]:
     return {
         "Go": f"{output('go', 'env', 'GOVERSION')[2:]}; pgx {pgx_version} through `{'pgxpool' if pgx == 'native' else 'database/sql'}`, "
               "with prepared statements. Clients are goroutines that share a pool",
-        "Python": f"{output('/usr/bin/python3', '-V').split()[1]}; psycopg {psycopg_version} with its C extension, "
+        "Python": f"{output('python3', '-V').split()[1]}; psycopg {psycopg_version} with its C extension, "
                   "prepared statements and binary results. Clients are processes",
         "Application": "200,000 accounts, 10 branches and 100 other tables. Transactions are serializable in rqlited, where the "
                        "application retries conflicts, and `READ COMMITTED` in PostgreSQL. Statements are not pipelined",
