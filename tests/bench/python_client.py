@@ -27,7 +27,7 @@ def measure(port: int) -> None:
 
     clients = rqlited.connect(f"127.0.0.1:{port}"), pyrqlite.dbapi2.connect(host="127.0.0.1", port=port)
     rounds = [[fetch_seconds(db) for db in clients] for _ in range(3)]
-    print(*map(statistics.median, zip(*rounds)))
+    print(*map(statistics.median, zip(*rounds, strict=True)))
 
 
 def run_python(node: Any, report: Any) -> None:

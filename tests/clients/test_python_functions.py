@@ -89,7 +89,7 @@ def test_unsupported_uses_fail_and_change_nothing(pair):
 
 def test_traces_match_sqlite3(pair):
     traces = [], []
-    for db, trace in zip(pair, traces):
+    for db, trace in zip(pair, traces, strict=True):
         db.set_trace_callback(trace.append)
         db.execute("SELECT ?2, ?1, ?, '?', twice(?)", ("it's", b"\xff", None, 1.5))
         db.executemany("INSERT INTO t(v) VALUES (:v + :v)", [{"v": 5}, {"v": 6}])

@@ -44,7 +44,7 @@ class Site:
 
         self.write()
         before = counts()
-        self.wait(lambda: all(now > old + 500 for now, old in zip(counts(), before)), "local reads")
+        self.wait(lambda: all(now > old + 500 for now, old in zip(counts(), before, strict=True)), "local reads")
         self.write()
 
 

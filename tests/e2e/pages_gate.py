@@ -12,7 +12,7 @@ class Gate:
         self.sockets = [socket.create_server(("127.0.0.1", 0)) for _ in nodes]
         self.ports = [each.getsockname()[1] for each in self.sockets]
         self.open()
-        for listener, node in zip(list(self.sockets), nodes):
+        for listener, node in zip(list(self.sockets), nodes, strict=False):
             threading.Thread(target=self.accept, args=(listener, node.http), daemon=True).start()
 
     def set(self, **state):

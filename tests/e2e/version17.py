@@ -60,7 +60,7 @@ def write_in_transactions(node):
 
 def write_keyed(node, name):
     """The name is a key, or a key and a serial with a slash between them."""
-    headers = dict(zip(["Idempotency-Key", "Idempotency-Serial"], name.split("/")))
+    headers = dict(zip(["Idempotency-Key", "Idempotency-Serial"], name.split("/"), strict=False))
     return node.execute(["INSERT INTO keyed VALUES(?)", name], headers=headers)
 
 

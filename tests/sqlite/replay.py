@@ -15,7 +15,7 @@ STATEMENTS_PER_CHECK, STATEMENTS_PER_REQUEST = 300, 40
 
 def first_difference(want, got):
     # repr() distinguishes 1 from 1.0.
-    for i, (a, b) in enumerate(zip([*want, None], [*got, None])):
+    for i, (a, b) in enumerate(zip([*want, None], [*got, None], strict=False)):
         if repr(a) != repr(b):
             return f"row {i} of {len(want)}: {a!r:.400}", f"row {i} of {len(got)}: {b!r:.400}"
 
@@ -125,7 +125,7 @@ class JsonReplay(Replay):
         if not self.pending:
             return
         results, current = self.http.request([item[1:3] for item in self.pending]), self.position
-        for (position, sql, _, want), got in zip(self.pending, results):
+        for (position, sql, _, want), got in zip(self.pending, results, strict=False):
             self.position = position
             self.compare(sql, want, got)
         self.pending, self.position = [], current

@@ -78,7 +78,7 @@ class Selection:
         return re.sub(r"\b(mit|fts5_test_\w+)\(", lambda m: "hex(" if m[1] == "mit" else "bm25(", sql)
 
     def script(self, db, script, *fields):
-        values = {name: decode(kind, data) for name, kind, data in zip(*[iter(fields)] * 3)}
+        values = {name: decode(kind, data) for name, kind, data in zip(*[iter(fields)] * 3, strict=False)}
         for sql in filter(head, split(decode("text", script).split("\0")[0])):
             if self.steps > FILE_STEPS or is_excluded(sql) or self.is_repetition(sql, values):
                 continue

@@ -40,7 +40,7 @@ def draw(rows: list[Row], path: str) -> None:
     figure = Figure(figsize=(9, 0.3 * len(shown) + 1.2))
     margin = 1 / figure.get_figheight()  # one inch
     figure.subplots_adjust(left=0.23, right=0.99, top=1 - 0.75 * margin, bottom=0.45 * margin, wspace=0.05)
-    for axes, clients in zip(figure.subplots(1, 2, sharex=True, sharey=True), dict.fromkeys(row.clients for row in shown)):
+    for axes, clients in zip(figure.subplots(1, 2, sharex=True, sharey=True), dict.fromkeys(row.clients for row in shown), strict=False):
         panel(axes, [row for row in shown if row.clients == clients])
     figure.suptitle(f"Operations per second ({group}). Each workload is scaled to PostgreSQL's rate.", fontsize=11)
     figure.legend([Patch(color=color) for color in COLORS.values()], [OURS, f"{OURS} with {CONCURRENT}", POSTGRES],

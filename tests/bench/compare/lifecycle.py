@@ -51,7 +51,7 @@ def boot_join(run: Run) -> None:
     megabytes = run.scaled(100)
     small = transfer(run, megabytes)
     large = transfer(run, 10 * megabytes) if run.full else []
-    for name, before, after in zip(("`/boot`", "Adding a node"), small, large):
+    for name, before, after in zip(("`/boot`", "Adding a node"), small, large, strict=False):
         run.add(growth(f"{name}, cost of 10 × the size", before, after))
 
 
@@ -139,7 +139,7 @@ def footprint(run: Run) -> None:
     for _ in range(run.long_rounds):
         with run.scratch() as scratch:
             groups = {(system, size): nodes for system in run.binaries
-                      for size, nodes in zip(sizes, ([run.node(system, scratch)], run.cluster(system, scratch).nodes))}
+                      for size, nodes in zip(sizes, ([run.node(system, scratch)], run.cluster(system, scratch).nodes), strict=True)}
             time.sleep(1)
             before = {node: node.cpu() for nodes in groups.values() for node in nodes}
             time.sleep(seconds)

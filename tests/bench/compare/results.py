@@ -37,7 +37,7 @@ class Row:
 
     def ratios(self, system: str = OURS) -> list[float]:
         """The system's value divided by the reference's value of the same round."""
-        pairs = zip(self.values(system), self.values(self.reference))
+        pairs = zip(self.values(system), self.values(self.reference), strict=False)
         return [ours / theirs if theirs else math.inf if ours else 1 for ours, theirs in pairs]
 
 
@@ -45,7 +45,7 @@ def growth(title: str, small: Row, large: Row) -> Row:
     """The linearity check for two rows whose sizes differ by a factor of ten."""
     row = Row(title, "×")
     for system in large.samples:
-        for before, after in zip(small.values(system), large.values(system)):
+        for before, after in zip(small.values(system), large.values(system), strict=False):
             row.record(system, after / before)
     return row
 
@@ -93,8 +93,8 @@ def rate_cell(row: Row, system: str) -> str:
 
 def layout(header: list[str], lines: list[list[str]]) -> str:
     """A Markdown table, without its empty columns."""
-    columns = [(name, "---", *cells) for name, *cells in zip(header, *lines) if any(cells)]
-    return "\n".join("| " + " | ".join(line) + " |" for line in zip(*columns))
+    columns = [(name, "---", *cells) for name, *cells in zip(header, *lines, strict=False) if any(cells)]
+    return "\n".join("| " + " | ".join(line) + " |" for line in zip(*columns, strict=True))
 
 
 def table(rows: list[Row]) -> str:
@@ -122,7 +122,7 @@ def application_summary(groups: dict[str, list[Row]]) -> str:
         return [title, *(f"{number(median(row.values(mode)))} ({median(row.ratios(mode)):.1f}×)" for row in rows)]
 
     lines = []
-    for rows in zip(*groups.values()):
+    for rows in zip(*groups.values(), strict=False):
         alone = rows[0].clients == "1 client"
         lines.append(line(rows[0].title if alone else "… many clients", rows, OURS))
         if not alone and CONCURRENT in rows[0].samples:

@@ -37,7 +37,7 @@ def stored(alias, table):
 
 def assert_same(ours, expected, label):
     if isinstance(ours, list) and isinstance(expected, list):
-        differences = [pair for pair in zip(ours, expected) if repr(pair[0]) != repr(pair[1])]
+        differences = [pair for pair in zip(ours, expected, strict=False) if repr(pair[0]) != repr(pair[1])]
         assert len(ours) == len(expected) and not differences, (label, len(ours), len(expected), differences[:3])
     else:
         assert repr(ours) == repr(expected), (label, repr(ours)[:1000], repr(expected)[:1000])

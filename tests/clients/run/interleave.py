@@ -62,7 +62,7 @@ class Pair(Caller[Twins]):
         if function == "finalize":
             statement.restore()
         starts = function == "step" and statement.sql in QUERIES and not statement.is_unfinished()
-        file, cluster = (observe(db, function, handle, *arguments) for db, handle in zip(self.both, statement.handles))
+        file, cluster = (observe(db, function, handle, *arguments) for db, handle in zip(self.both, statement.handles, strict=True))
         if file[0] == BUSY_SNAPSHOT != cluster[0] and self.reads_still_hold():
             self.script.note(self, READS_STILL_HOLD)
             lib.sqlite3_reset(statement.handles[0])
@@ -108,7 +108,7 @@ class Pair(Caller[Twins]):
                    for sql, parameter, result in self.reads)
 
     def compile(self, sql: str) -> Twins:
-        codes, handles = zip(*(db.prepare(sql) for db in self.both))
+        codes, handles = zip(*(db.prepare(sql) for db in self.both), strict=True)
         assert codes == (OK, OK), sql
         return Twins(sql, list(handles))
 

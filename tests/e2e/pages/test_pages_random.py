@@ -63,7 +63,7 @@ def apply(state, statements):
     """The rows of both files after the statements, according to plain SQLite."""
     with contextlib.closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
         db.execute("ATTACH ':memory:' AS aux")
-        for name, rows in zip(FILES, state):
+        for name, rows in zip(FILES, state, strict=False):
             db.execute(SCHEMA[0].replace(" t(", f" {name}.t("))
             db.executemany(f"INSERT INTO {name}.t VALUES(?, ?)", rows)
         for statement in statements:
@@ -170,7 +170,7 @@ class Run:
 
     def step(self):
         rng, gate = self.rng, self.owner.gate
-        large = next((name for name, rows in zip(FILES, self.state) if rows and rows[0][0] < 0), None)
+        large = next((name for name, rows in zip(FILES, self.state, strict=False) if rows and rows[0][0] < 0), None)
         statements = script(rng, self.mode, large)
         fault = rng.choices([None, self.kill_worker, self.lose_response, self.kill_launcher, self.kill_host, self.kill_node, self.partition,
                              self.pause], [16, 12, 2, 1, 1, 1, 1, 1])[0]

@@ -132,7 +132,7 @@ def test_the_file_in_a_used_directory_goes_to_the_other_hosts_user_once_the_prog
 def test_a_new_directory_goes_to_the_user_of_the_same_name_unless_the_program_keeps_the_number(site, runs_as):
     if subprocess.run(["unshare", "--mount", "true"], check=False).returncode:
         pytest.skip("mounting is not allowed here")
-    for host, user in zip(hosts_of_two_users(site, 660, None), (1001, 1002)):
+    for host, user in zip(hosts_of_two_users(site, 660, None), (1001, 1002), strict=False):
         (host / "passwd").write_text(f"app:x:{user}:{user}::/:/bin/sh\n")
         (host / "group").write_text(f"app:x:{user}:\n")
         script = 'mount --bind passwd /etc/passwd; mount --bind group /etc/group; umask 077; exec "$@"'

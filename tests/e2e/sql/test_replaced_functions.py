@@ -68,7 +68,7 @@ def test_results_are_those_of_unmodified_sqlite(node, control, encoding):
         assert not any("error" in control.run(sql) for sql in fill)
         reads = list(queries(call, values))
         in_write = node.post("/db/request?exact", fill + reads).results[len(fill):]
-        for sql, *results in zip(reads, in_write, node.post("/db/query?exact", reads).results):
+        for sql, *results in zip(reads, in_write, node.post("/db/query?exact", reads).results, strict=True):
             want = control.run(sql)
             assert values is JSON or "error" not in want, want
             for got in results:

@@ -121,14 +121,14 @@ def test_distances_have_fixed_bits(node):
 def test_a_search_equals_a_sort_of_all_rows(node, dimensions):
     draw = random.Random(1)
     vectors = [[draw.uniform(-1, 1) for _ in range(dimensions)] for _ in range(40)]
-    rows = dict(zip(draw.sample(range(-500, 500), 80), vectors * 2))
+    rows = dict(zip(draw.sample(range(-500, 500), 80), vectors * 2, strict=False))
     node.start().execute(f"CREATE TABLE t(id INTEGER PRIMARY KEY, pad, e F32_BLOB({dimensions}))",
                          "CREATE INDEX cos ON t(libsql_vector_idx(e, 'metric=cosine', 'max_neighbors=8'))",
                          "CREATE INDEX l2 ON t(libsql_vector_idx(e, 'metric=L2', 'compress_neighbors=float8'))",
                          *(f"INSERT INTO t VALUES({i}, zeroblob({draw.choice([0, 200, 5000])}), {literal(v)})" for i, v in rows.items()))
     query = vectors[0]
     exact = {"l2": lambda v: math.dist(v, query),
-             "cos": lambda v: 1 - sum(x * y for x, y in zip(v, query)) / math.hypot(*v) / math.hypot(*query)}
+             "cos": lambda v: 1 - sum(x * y for x, y in zip(v, query, strict=True)) / math.hypot(*v) / math.hypot(*query)}
     for metric, distance in exact.items():
         for k in 0, 1, 7, 33, 80.0, 2**62:
             assert ids(node, metric, str(query), k) == sorted(rows, key=lambda i: (distance(rows[i]), i))[:int(k)]
