@@ -142,10 +142,7 @@ func (b *batch) shift() driver.Value {
 		return string(f.bytes)
 	}
 	if len(b.texts) < end {
-		size := end + sharedTextBytes
-		if size > len(list) {
-			size = len(list)
-		}
+		size := min(end+sharedTextBytes, len(list))
 		b.texts = string(list[:size])
 	}
 	text := b.texts[end-len(f.bytes) : end]

@@ -67,17 +67,17 @@ func (c columns) ColumnTypeScanType(i int) reflect.Type {
 	has := func(part string) bool { return strings.Contains(c[i].typeName, part) }
 	switch {
 	case c[i].isTime:
-		return reflect.TypeOf(sql.NullTime{})
+		return reflect.TypeFor[sql.NullTime]()
 	case has("INT"):
-		return reflect.TypeOf(sql.NullInt64{})
+		return reflect.TypeFor[sql.NullInt64]()
 	case has("CHAR"), has("CLOB"), has("TEXT"):
-		return reflect.TypeOf(sql.NullString{})
+		return reflect.TypeFor[sql.NullString]()
 	case has("BLOB"):
-		return reflect.TypeOf([]byte{})
+		return reflect.TypeFor[[]byte]()
 	case has("REAL"), has("FLOA"), has("DOUB"):
-		return reflect.TypeOf(sql.NullFloat64{})
+		return reflect.TypeFor[sql.NullFloat64]()
 	case has("BOOL"):
-		return reflect.TypeOf(sql.NullBool{})
+		return reflect.TypeFor[sql.NullBool]()
 	}
-	return reflect.TypeOf(new(any)).Elem()
+	return reflect.TypeFor[any]()
 }

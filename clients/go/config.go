@@ -123,7 +123,7 @@ func ParseDSN(dsn string) (Config, error) {
 		c.User, hosts = u.User.Username(), hosts[at+1:]
 		c.Password, _ = u.User.Password()
 	}
-	for _, host := range strings.Split(strings.TrimSuffix(hosts, "/"), ",") {
+	for host := range strings.SplitSeq(strings.TrimSuffix(hosts, "/"), ",") {
 		host = strings.TrimSpace(host)
 		u, err := url.Parse("//" + host)
 		if err != nil || u.Hostname() == "" || u.Host != host {

@@ -79,9 +79,7 @@ func (c *connector) Connect(ctx context.Context) (driver.Conn, error) {
 		return nil, errors.New("rqlited: Config.Hosts is empty")
 	}
 	var id [15]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return nil, err
-	}
+	rand.Read(id[:])
 	t := newTransport(c)
 	if err := t.connect(ctx); err != nil {
 		return nil, err

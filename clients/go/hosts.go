@@ -5,6 +5,7 @@ package rqlited
 import (
 	"context"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -111,11 +112,8 @@ func (l *hostList) refresh(ctx context.Context, name int) (hosts []*host, first 
 
 func withAddress(hosts []*host, addresses []string) (matching []*host) {
 	for _, h := range hosts {
-		for _, address := range addresses {
-			if h.address == address {
-				matching = append(matching, h)
-				break
-			}
+		if slices.Contains(addresses, h.address) {
+			matching = append(matching, h)
 		}
 	}
 	return matching

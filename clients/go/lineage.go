@@ -177,14 +177,12 @@ func (c *connector) compareOthers(candidate string) <-chan struct{} {
 			if err != nil {
 				return false
 			}
-			checks.Add(1)
-			go func() {
-				defer checks.Done()
+			checks.Go(func() {
 				if channel, check, err := c.greet(ctx, h); err == nil {
 					c.hosts.lineage.compare(check.Trailer(keptTrailer), candidate)
 					channel.Release()
 				}
-			}()
+			})
 			return false
 		})
 		checks.Wait()

@@ -14,7 +14,7 @@ func TestTheLineageFollowsTheSharedCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	clusters, cases := map[string]string{}, 0
-	for _, line := range strings.Split(string(table), "\n") {
+	for line := range strings.SplitSeq(string(table), "\n") {
 		if words := strings.Fields(line); len(words) == 3 && words[1] == "=" {
 			clusters[words[0]] = words[2]
 		}

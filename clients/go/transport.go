@@ -7,7 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"math"
-	"math/rand"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -63,7 +63,7 @@ func (t *transport) connectAny(ctx context.Context) error {
 		} else if h.name == t.host.name {
 			t.startAt(&host{name: (h.name + 1) % len(t.Hosts)})
 		}
-		if refusal := (contestedError{}); errors.As(err, &refusal) {
+		if refusal, ok := errors.AsType[contestedError](err); ok {
 			contested = append(contested, refusal.cluster)
 		}
 		if err != nil {
@@ -271,7 +271,7 @@ func (t *transport) retry(ctx context.Context, commits func() bool, attempt func
 }
 
 func backoff(ctx context.Context, failures int) {
-	ms := math.Min(10*math.Exp2(float64(failures)), 500) * (1 + rand.Float64()) / 2
+	ms := min(10*math.Exp2(float64(failures)), 500) * (1 + rand.Float64()) / 2
 	select {
 	case <-ctx.Done():
 	case <-time.After(time.Duration(ms) * time.Millisecond):

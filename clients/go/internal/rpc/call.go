@@ -107,12 +107,7 @@ func (call *Call) sendHeaders(ctx context.Context, method string) {
 func (call *Call) sendBody(body []byte) {
 	c := call.conn
 	for len(body) > 0 && call.err == nil && c.writeErr == nil {
-		size := int64(len(body))
-		for _, limit := range [...]int64{frameBytes, c.sendWindow, c.initialWindow - call.windowUsed} {
-			if size > limit {
-				size = limit
-			}
-		}
+		size := min(int64(len(body)), frameBytes, c.sendWindow, c.initialWindow-call.windowUsed)
 		if size <= 0 {
 			call.wait()
 			continue

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -257,8 +258,8 @@ func (c *Conn) handle(frame http2.Frame) error {
 		}
 	case *http2.GoAwayFrame:
 		c.draining = true
-		for i := len(c.calls) - 1; i >= 0; i-- {
-			if call := c.calls[i]; call.id > f.LastStreamID {
+		for _, call := range slices.Backward(c.calls) {
+			if call.id > f.LastStreamID {
 				call.refuse()
 			}
 		}

@@ -92,7 +92,7 @@ func (s *socket) watch(setDeadline func(time.Time) error) (stop func()) {
 
 // Read renews the short deadline only when it has expired, which saves a timer update per call.
 func (s *socket) Read(p []byte) (int, error) {
-	for i := 0; i < 2; i++ {
+	for range 2 {
 		if n, err := s.Conn.Read(p); n > 0 || !timedOut(err) {
 			return n, err
 		}
