@@ -50,7 +50,7 @@ def observe(db, method, *arguments):
         return type(error), getattr(error, "sqlite_errorname", None), db.in_transaction
 
 
-@pytest.mark.parametrize("seed, isolation_level", enumerate(["", None, "IMMEDIATE"]))
+@pytest.mark.parametrize("seed, isolation_level", list(enumerate(["", None, "IMMEDIATE"])))
 def test_random_programs_behave_as_in_sqlite3(db, seed, isolation_level):
     reference = sqlite3.connect(":memory:", isolation_level=isolation_level, cached_statements=0)
     reference.executescript(SCHEMA)

@@ -15,6 +15,8 @@ SUPPORTED = """
     supports_bitwise_and supports_bitwise_not supports_bitwise_or supports_bitwise_shift table_ddl_if_exists index_ddl_if_exists
     timestamp_microseconds tuple_in unicode_ddl update_from views window_functions
     float_or_double_precision_behaves_generically nvarchar_types reflect_table_options regexp_match repeated_column_foreign_keys
+    aggregate_order_by create_table_as create_temp_table_as date_two_digit_years repeated_remote_col_foreign_keys
+    window_range window_range_numeric
 """
 
 EXCLUDED = {
@@ -31,7 +33,8 @@ EXCLUDED = {
     "SQLite has no such type": "array_type datetime_interval uuid_data_type datetime_timezone datetime_timezone_historic time_timezone",
     "SQLite stores decimals as doubles": "precision_numerics_many_significant_digits precision_numerics_retains_significant_digits",
     "SQLite has no such syntax": """delete_from index_reflects_included_columns materialized_views reflect_tables_no_columns
-        supports_bitwise_xor supports_distinct_on table_value_constructor""",
+        supports_bitwise_xor supports_distinct_on table_value_constructor create_or_replace_view""",
+    "SQLite's RANGE frames take only numbers": "window_range_non_numeric",
     "SQLite keeps the case of names": "denormalized_names",
     "SQLAlchemy does not reflect this on SQLite": """column_collation_reflection fk_constraint_option_reflection_ondelete_noaction
         reflect_indexes_with_expressions""",
