@@ -12,6 +12,7 @@
   <version>0.1.0</version>
 
   <properties>
+    <java.version>25</java.version>
     <!-- The newest one that `make install-jdbc` has installed. -->
     <rqlited.version>[1,)</rqlited.version>
   </properties>

@@ -65,13 +65,13 @@ record ColumnType(String name, int precision, int scale) {
   }
 
   static int ofValue(Object value) {
-    if (value instanceof Long integer) {
-      return integer == integer.intValue() ? Types.INTEGER : Types.BIGINT;
-    }
-    if (value instanceof Double) {
-      return Types.FLOAT;
-    }
-    return value == null ? Types.NUMERIC : value instanceof byte[] ? Types.BLOB : Types.VARCHAR;
+    return switch (value) {
+      case null -> Types.NUMERIC;
+      case Long integer -> integer == integer.intValue() ? Types.INTEGER : Types.BIGINT;
+      case Double _ -> Types.FLOAT;
+      case byte[] _ -> Types.BLOB;
+      default -> Types.VARCHAR;
+    };
   }
 
   private int declared() {

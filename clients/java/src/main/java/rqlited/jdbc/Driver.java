@@ -45,13 +45,12 @@ public final class Driver implements java.sql.Driver {
   @Override
   public DriverPropertyInfo[] getPropertyInfo(String url, Properties info) {
     return Arrays.stream(Option.values())
-        .map(
-            o -> {
-              // Tools pass these values back as properties.
-              String unset = o.enablesTls() ? null : o.defaultValue;
-              return new DriverPropertyInfo(
-                  o.key, info == null ? unset : info.getProperty(o.key, unset));
-            })
+        .map(o -> {
+          // Tools pass these values back as properties.
+          String unset = o.enablesTls() ? null : o.defaultValue;
+          return new DriverPropertyInfo(
+              o.key, info == null ? unset : info.getProperty(o.key, unset));
+        })
         .toArray(DriverPropertyInfo[]::new);
   }
 

@@ -24,11 +24,12 @@ public final class RqlitedParameterMetaData extends SelfWrapper implements Param
   @Override
   public int getParameterType(int index) throws SQLException {
     Object value = values[Errors.checkIndex("parameter", index, values.length)];
-    return value == null
-        ? Types.NULL
-        : value instanceof Double
-            ? Types.REAL
-            : value instanceof ByteString ? Types.BLOB : ColumnType.ofValue(value);
+    return switch (value) {
+      case null -> Types.NULL;
+      case Double _ -> Types.REAL;
+      case ByteString _ -> Types.BLOB;
+      default -> ColumnType.ofValue(value);
+    };
   }
 
   @Override

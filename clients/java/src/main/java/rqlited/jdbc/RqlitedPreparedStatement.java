@@ -114,28 +114,19 @@ public final class RqlitedPreparedStatement extends RqlitedStatement implements 
   /** Stores what sqlite-jdbc stores. That includes text for a Byte and for java.time values. */
   @Override
   public void setObject(int index, Object value) throws SQLException {
-    if (value == null || value instanceof Long || value instanceof Double) {
-      bind(index, value);
-    } else if (value instanceof Integer || value instanceof Short) {
-      bind(index, ((Number) value).longValue());
-    } else if (value instanceof Float real) {
-      setFloat(index, real);
-    } else if (value instanceof Boolean flag) {
-      setBoolean(index, flag);
-    } else if (value instanceof byte[] bytes) {
-      setBytes(index, bytes);
-    } else if (value instanceof java.util.Date date) {
-      bind(index, connection.dates.encode(date, null));
-    } else if (value instanceof Blob blob) {
-      setBlob(index, blob);
-    } else if (value instanceof Clob clob) {
-      setClob(index, clob);
-    } else if (value instanceof InputStream in) {
-      setBinaryStream(index, in);
-    } else if (value instanceof Reader in) {
-      setCharacterStream(index, in);
-    } else {
-      bind(index, value.toString());
+    switch (value) {
+      case null -> bind(index, null);
+      case Long _, Double _ -> bind(index, value);
+      case Integer _, Short _ -> bind(index, ((Number) value).longValue());
+      case Float real -> setFloat(index, real);
+      case Boolean flag -> setBoolean(index, flag);
+      case byte[] bytes -> setBytes(index, bytes);
+      case java.util.Date date -> bind(index, connection.dates.encode(date, null));
+      case Blob blob -> setBlob(index, blob);
+      case Clob clob -> setClob(index, clob);
+      case InputStream in -> setBinaryStream(index, in);
+      case Reader in -> setCharacterStream(index, in);
+      default -> bind(index, value.toString());
     }
   }
 

@@ -257,16 +257,15 @@ final class SchemaReader {
 
   private List<Field> fields(String table) throws SQLException {
     return pragma("table_xinfo", table).stream()
-        .map(
-            r ->
-                new Field(
-                    (Long) r[0],
-                    r[1].toString(),
-                    ColumnType.parse(r[2].toString()),
-                    r[3].equals(1L),
-                    r[4],
-                    (Long) r[5],
-                    (Long) r[6]))
+        .map(r ->
+            new Field(
+                (Long) r[0],
+                r[1].toString(),
+                ColumnType.parse(r[2].toString()),
+                r[3].equals(1L),
+                r[4],
+                (Long) r[5],
+                (Long) r[6]))
         .toList();
   }
 
@@ -282,16 +281,15 @@ final class SchemaReader {
       return List.of();
     }
     return pragma("foreign_key_list", table.name).stream()
-        .map(
-            r ->
-                new Reference(
-                    ((Long) r[0]).intValue(),
-                    ((Long) r[1]).intValue(),
-                    (String) r[2],
-                    (String) r[3],
-                    (String) r[4],
-                    ACTIONS.get(r[5]),
-                    ACTIONS.get(r[6])))
+        .map(r ->
+            new Reference(
+                ((Long) r[0]).intValue(),
+                ((Long) r[1]).intValue(),
+                (String) r[2],
+                (String) r[3],
+                (String) r[4],
+                ACTIONS.get(r[5]),
+                ACTIONS.get(r[6])))
         .filter(reference -> reference.id < table.definition.foreignKeys.size())
         .toList();
   }
@@ -305,13 +303,12 @@ final class SchemaReader {
         Pattern.compile("(?s)\\\\?(.)")
             .matcher(pattern == null ? "%" : pattern)
             .results()
-            .map(
-                part ->
-                    switch (part.group()) {
-                      case "%" -> ".*";
-                      case "_" -> ".";
-                      default -> Pattern.quote(part.group(1));
-                    })
+            .map(part ->
+                switch (part.group()) {
+                  case "%" -> ".*";
+                  case "_" -> ".";
+                  default -> Pattern.quote(part.group(1));
+                })
             .collect(Collectors.joining());
     return Pattern.compile("(?is)" + regex).asMatchPredicate();
   }

@@ -35,11 +35,10 @@ class DatePatternTest {
             "dd.MM.yyyy HH:mm", "05.03.2024 06:07",
             "yyMMddHHmm", "2403050607",
             "yyyy-MM-dd'T'HH:mmZZ", "2024-03-05T06:07+00:00")
-        .forEach(
-            (format, text) -> {
-              assertEquals(text, new DatePattern(format).format(date, ZONE));
-              assertEquals(date, new DatePattern(format).parse(text, ZONE), text);
-            });
+        .forEach((format, text) -> {
+          assertEquals(text, new DatePattern(format).format(date, ZONE));
+          assertEquals(date, new DatePattern(format).parse(text, ZONE), text);
+        });
   }
 
   @ParameterizedTest

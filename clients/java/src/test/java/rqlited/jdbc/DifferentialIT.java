@@ -400,7 +400,8 @@ class DifferentialIT {
         CREATE TABLE a (id integer PRIMARY KEY AUTOINCREMENT, n INTEGER);
         CREATE TABLE b (id INTEGER PRIMARY KEY, s TEXT NOT NULL);
         CREATE TEMP TABLE "c c" (n INTEGER, k INTEGER PRIMARY KEY AUTOINCREMENT);
-        create view if not exists v (x, id) AS SELECT n, id FROM a""");
+        create view if not exists v (x, id) AS SELECT n, id FROM a\
+        """);
     for (String sql :
         List.of(
             "SELECT * FROM A;",
@@ -559,7 +560,8 @@ class DifferentialIT {
     update(
         """
         CREATE TABLE p (id INTEGER PRIMARY KEY); CREATE TABLE c (p REFERENCES p); CREATE TABLE r (n);
-        CREATE TRIGGER g AFTER INSERT ON r WHEN new.n < 4 BEGIN INSERT INTO r VALUES (new.n + 1); END""");
+        CREATE TRIGGER g AFTER INSERT ON r WHEN new.n < 4 BEGIN INSERT INTO r VALUES (new.n + 1); END\
+        """);
     for (int round = 0; round < ROUNDS / 8; round++) {
       String options =
           (String)

@@ -63,11 +63,10 @@ final class Fixtures {
     CyclicBarrier start = new CyclicBarrier(threads);
     try {
       for (int i = 0; i < threads; i++) {
-        finished.submit(
-            () -> {
-              worker.run(start.await());
-              return null;
-            });
+        finished.submit(() -> {
+          worker.run(start.await());
+          return null;
+        });
       }
       for (int i = 0; i < threads; i++) {
         finished.take().get();

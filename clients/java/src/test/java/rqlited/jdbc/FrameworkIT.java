@@ -164,20 +164,18 @@ class FrameworkIT {
     var table = DSL.table("t");
     var v = DSL.field("v", Integer.class);
     sql.createTable(table).column(v).execute();
-    sql.transaction(
-        outer -> {
-          outer.dsl().insertInto(table, v).values(1).execute();
-          assertThrows(
-              IllegalStateException.class,
-              () ->
-                  outer
-                      .dsl()
-                      .transaction(
-                          inner -> {
-                            inner.dsl().insertInto(table, v).values(2).execute();
-                            throw new IllegalStateException();
-                          }));
-        });
+    sql.transaction(outer -> {
+      outer.dsl().insertInto(table, v).values(1).execute();
+      assertThrows(
+          IllegalStateException.class,
+          () ->
+              outer
+                  .dsl()
+                  .transaction(inner -> {
+                    inner.dsl().insertInto(table, v).values(2).execute();
+                    throw new IllegalStateException();
+                  }));
+    });
     assertEquals(List.of(1), sql.selectFrom(table).fetch(v));
     assertEquals(1, sql.meta().getTables("t").get(0).fields().length);
   }
@@ -188,16 +186,16 @@ class FrameworkIT {
         Files.writeString(
             dir.resolve("script"),
             """
-        CREATE TABLE pet (id INTEGER PRIMARY KEY, name TEXT);
-        INSERT INTO pet (name) VALUES ('cat');
-        !autocommit off
-        DELETE FROM pet;
-        !rollback
-        SELECT * FROM pet;
-        !tables
-        !columns pet
-        !primarykeys pet
-        """);
+            CREATE TABLE pet (id INTEGER PRIMARY KEY, name TEXT);
+            INSERT INTO pet (name) VALUES ('cat');
+            !autocommit off
+            DELETE FROM pet;
+            !rollback
+            SELECT * FROM pet;
+            !tables
+            !columns pet
+            !primarykeys pet
+            """);
     var output = new ByteArrayOutputStream();
     System.setProperty("x.sqlline.basedir", dir.toString());
     SqlLine shell = new SqlLine();

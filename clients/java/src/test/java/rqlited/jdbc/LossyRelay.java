@@ -36,24 +36,20 @@ final class LossyRelay implements AutoCloseable {
   volatile boolean silent;
 
   LossyRelay(Node node) throws IOException {
-    threads.submit(
-        () -> {
-          while (true) {
-            Socket client = listener.accept();
-            Socket server = new Socket("127.0.0.1", node.http);
-            client.setTcpNoDelay(true);
-            server.setTcpNoDelay(true);
-            AtomicInteger doomed = new AtomicInteger(-1);
-            threads.submit(
-                () -> {
-                  server
-                      .getOutputStream()
-                      .write(client.getInputStream().readNBytes(24)); // the preface
-                  return copyFrames(client, server, doomed, true);
-                });
-            threads.submit(() -> copyFrames(server, client, doomed, false));
-          }
+    threads.submit(() -> {
+      while (true) {
+        Socket client = listener.accept();
+        Socket server = new Socket("127.0.0.1", node.http);
+        client.setTcpNoDelay(true);
+        server.setTcpNoDelay(true);
+        AtomicInteger doomed = new AtomicInteger(-1);
+        threads.submit(() -> {
+          server.getOutputStream().write(client.getInputStream().readNBytes(24)); // the preface
+          return copyFrames(client, server, doomed, true);
         });
+        threads.submit(() -> copyFrames(server, client, doomed, false));
+      }
+    });
   }
 
   String url() {

@@ -42,7 +42,8 @@ record TpccDatabase(int warehouses, int items, int customers) {
       CREATE TABLE stock (w INT, i INT, quantity INT, ytd INT, order_count INT, remote_count INT,
         data TEXT, info_1 TEXT, info_2 TEXT, info_3 TEXT, info_4 TEXT, info_5 TEXT, info_6 TEXT,
         info_7 TEXT, info_8 TEXT, info_9 TEXT, info_10 TEXT, PRIMARY KEY (w, i));
-      CREATE TABLE last_names (k INTEGER PRIMARY KEY, name TEXT)""";
+      CREATE TABLE last_names (k INTEGER PRIMARY KEY, name TEXT)\
+      """;
 
   /** In the specification's order. Each selects the rows that violate it. */
   private static final List<String> CONDITIONS =
@@ -51,14 +52,16 @@ record TpccDatabase(int warehouses, int items, int customers) {
           """
           SELECT 1 FROM district x
           WHERE next_o - 1 <> (SELECT max(o) FROM orders WHERE w = x.w AND d = x.d)
-          OR next_o - 1 <> (SELECT max(o) FROM new_order WHERE w = x.w AND d = x.d)""",
+          OR next_o - 1 <> (SELECT max(o) FROM new_order WHERE w = x.w AND d = x.d)\
+          """,
           "SELECT 1 FROM new_order GROUP BY w, d HAVING max(o) - min(o) + 1 <> count(*)",
           balanced("w, d", "lines FROM orders", "-count(*) FROM order_line GROUP BY w, d"),
           balanced("w, d, o", "1 FROM orders WHERE carrier IS NULL", "-1 FROM new_order"),
           balanced("w, d, o", "lines FROM orders", "-count(*) FROM order_line GROUP BY w, d, o"),
           """
           SELECT 1 FROM orders JOIN order_line USING (w, d, o)
-          WHERE (carrier IS NULL) <> (delivered IS NULL)""",
+          WHERE (carrier IS NULL) <> (delivered IS NULL)\
+          """,
           balanced("w", "ytd FROM warehouse", "-amount FROM history"),
           balanced("w, d", "ytd FROM district", "-amount FROM history"),
           balanced(
@@ -159,7 +162,8 @@ record TpccDatabase(int warehouses, int items, int customers) {
         """
         %s, n, %s, 'OE', (SELECT name FROM last_names WHERE k = n %% %d), %s, %s, 0,
         CASE WHEN n %% 10 = 3 THEN 'BC' ELSE 'GC' END, 5000000, n * 7919 %% 5001, -1000, 1000, 1, 0,
-        %s FROM s""",
+        %s FROM s\
+        """,
         key,
         text(12),
         lastNames(),
@@ -183,7 +187,8 @@ record TpccDatabase(int warehouses, int items, int customers) {
         """
         w, d, o, n, 1 + (o * 15 + n + d) * 7919 %% %d, w, CASE WHEN carrier > 0 THEN 0 END, 5,
         CASE WHEN carrier > 0 THEN 0 ELSE 1 + o * n * 7919 %% 999999 END, %s
-        FROM orders CROSS JOIN s WHERE w = %d AND d = %d AND n <= lines ORDER BY o, n""",
+        FROM orders CROSS JOIN s WHERE w = %d AND d = %d AND n <= lines ORDER BY o, n\
+        """,
         items,
         text(24),
         w,

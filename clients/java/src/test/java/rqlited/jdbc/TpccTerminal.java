@@ -76,7 +76,7 @@ final class TpccTerminal {
       }
       Collections.shuffle(deck, seeds);
     }
-    Kind kind = deck.remove(deck.size() - 1);
+    Kind kind = deck.removeLast();
     db.setReadOnly(kind == Kind.ORDER_STATUS || kind == Kind.STOCK_LEVEL);
     long seed = seeds.nextLong();
     for (int aborts = 0; ; aborts++) {
@@ -158,7 +158,8 @@ final class TpccTerminal {
     batch(
         """
         UPDATE stock SET quantity = ?, ytd = ytd + ?, order_count = order_count + 1,
-        remote_count = remote_count + ? WHERE w = ? AND i = ?""",
+        remote_count = remote_count + ? WHERE w = ? AND i = ?\
+        """,
         stocks);
     batch("INSERT INTO order_line VALUES (?, ?, ?, ?, ?, ?, NULL, ?, ?, ?)", lines);
     db.commit();
@@ -284,8 +285,9 @@ final class TpccTerminal {
     display(
         row(
             """
-        SELECT count(*) FROM stock WHERE w = ? AND quantity < ?
-        AND i IN (SELECT i FROM order_line WHERE w = ? AND d = ? AND o >= ? AND o < ?)""",
+            SELECT count(*) FROM stock WHERE w = ? AND quantity < ?
+            AND i IN (SELECT i FROM order_line WHERE w = ? AND d = ? AND o >= ? AND o < ?)\
+            """,
             home,
             uniform(10, 20),
             home,

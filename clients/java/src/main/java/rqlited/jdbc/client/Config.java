@@ -199,16 +199,15 @@ public final class Config {
     properties
         .stringPropertyNames()
         .forEach(key -> all.putIfAbsent(key, properties.getProperty(key)));
-    all.forEach(
-        (key, value) -> {
-          Option option = Option.find(key.toString());
-          // An empty path may come from a variable that is not set, and must not turn TLS off.
-          if (option != null && (!value.toString().isEmpty() || option.enablesTls())) {
-            values.put(option, value.toString());
-          } else if (option == null && !ForeignProperties.isHarmless(key.toString())) {
-            unknownProperties.put(key.toString(), value.toString());
-          }
-        });
+    all.forEach((key, value) -> {
+      Option option = Option.find(key.toString());
+      // An empty path may come from a variable that is not set, and must not turn TLS off.
+      if (option != null && (!value.toString().isEmpty() || option.enablesTls())) {
+        values.put(option, value.toString());
+      } else if (option == null && !ForeignProperties.isHarmless(key.toString())) {
+        unknownProperties.put(key.toString(), value.toString());
+      }
+    });
   }
 
   private void readLogin(String login) throws SQLException {

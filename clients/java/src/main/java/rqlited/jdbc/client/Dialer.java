@@ -102,16 +102,15 @@ final class Dialer implements AutoCloseable {
     int limitMs = cancellation.clamp(timeoutMs);
     Attempt attempt = new Attempt(waiting.remove(), new CompletableFuture<>());
     running.add(attempt);
-    Background.WORKERS.execute(
-        () -> {
-          try {
-            Channel channel = connector.connect(attempt.host, limitMs);
-            if (!attempt.result.complete(channel)) {
-              channel.close();
-            }
-          } catch (IOException | RuntimeException | Error e) {
-            attempt.result.completeExceptionally(e);
-          }
-        });
+    Background.WORKERS.execute(() -> {
+      try {
+        Channel channel = connector.connect(attempt.host, limitMs);
+        if (!attempt.result.complete(channel)) {
+          channel.close();
+        }
+      } catch (IOException | RuntimeException | Error e) {
+        attempt.result.completeExceptionally(e);
+      }
+    });
   }
 }

@@ -68,28 +68,23 @@ record Request(RunRequest options, List<Command> commands) {
   }
 
   private static int sizeOf(Object value) {
-    if (value instanceof Long integer) {
-      return CodedOutputStream.computeSInt64Size(Value.INTEGER_FIELD_NUMBER, integer);
-    } else if (value instanceof Double real) {
-      return CodedOutputStream.computeDoubleSize(Value.REAL_FIELD_NUMBER, real);
-    } else if (value instanceof String text) {
-      return CodedOutputStream.computeStringSize(Value.TEXT_FIELD_NUMBER, text);
-    }
-    return value == null
-        ? 0
-        : CodedOutputStream.computeBytesSize(Value.BLOB_FIELD_NUMBER, (ByteString) value);
+    return switch (value) {
+      case null -> 0;
+      case Long integer -> CodedOutputStream.computeSInt64Size(Value.INTEGER_FIELD_NUMBER, integer);
+      case Double real -> CodedOutputStream.computeDoubleSize(Value.REAL_FIELD_NUMBER, real);
+      case String text -> CodedOutputStream.computeStringSize(Value.TEXT_FIELD_NUMBER, text);
+      default -> CodedOutputStream.computeBytesSize(Value.BLOB_FIELD_NUMBER, (ByteString) value);
+    };
   }
 
   private static void write(CodedOutputStream out, Object value) throws IOException {
     openField(out, Statement.PARAMETERS_FIELD_NUMBER, sizeOf(value));
-    if (value instanceof Long integer) {
-      out.writeSInt64(Value.INTEGER_FIELD_NUMBER, integer);
-    } else if (value instanceof Double real) {
-      out.writeDouble(Value.REAL_FIELD_NUMBER, real);
-    } else if (value instanceof String text) {
-      out.writeString(Value.TEXT_FIELD_NUMBER, text);
-    } else if (value != null) {
-      out.writeBytes(Value.BLOB_FIELD_NUMBER, (ByteString) value);
+    switch (value) {
+      case null -> {}
+      case Long integer -> out.writeSInt64(Value.INTEGER_FIELD_NUMBER, integer);
+      case Double real -> out.writeDouble(Value.REAL_FIELD_NUMBER, real);
+      case String text -> out.writeString(Value.TEXT_FIELD_NUMBER, text);
+      default -> out.writeBytes(Value.BLOB_FIELD_NUMBER, (ByteString) value);
     }
   }
 }

@@ -170,7 +170,7 @@ public final class Session {
       }
     }
     if (writes == Writes.OPEN && !inTransaction()) {
-      Sql last = succeeded.get(succeeded.size() - 1).sql();
+      Sql last = succeeded.getLast().sql();
       writes =
           isAutoCommit()
               ? Writes.NONE

@@ -48,10 +48,9 @@ final class LockingConnection extends Connection<LockingDatabase> {
 
   private <T> T inTransaction(Callable<T> work) {
     return ExecutionTemplateFactory.createExecutionTemplate(getJdbcConnection(), database)
-        .execute(
-            () -> {
-              held.fence(getJdbcConnection());
-              return work.call();
-            });
+        .execute(() -> {
+          held.fence(getJdbcConnection());
+          return work.call();
+        });
   }
 }

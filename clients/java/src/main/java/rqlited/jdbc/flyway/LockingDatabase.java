@@ -47,14 +47,14 @@ final class LockingDatabase extends Database<LockingConnection> {
   @Override
   public String getRawCreateScript(Table table, boolean baseline) {
     return """
-        CREATE TABLE %s (
-          installed_rank INT NOT NULL PRIMARY KEY, version VARCHAR(50),
-          description VARCHAR(200) NOT NULL, type VARCHAR(20) NOT NULL,
-          script VARCHAR(1000) NOT NULL, checksum INT, installed_by VARCHAR(100) NOT NULL,
-          installed_on TEXT NOT NULL DEFAULT (strftime('%%Y-%%m-%%d %%H:%%M:%%f','now')),
-          execution_time INT NOT NULL, success BOOLEAN NOT NULL);
-        CREATE INDEX %s ON %s (success);
-        """
+    CREATE TABLE %s (
+      installed_rank INT NOT NULL PRIMARY KEY, version VARCHAR(50),
+      description VARCHAR(200) NOT NULL, type VARCHAR(20) NOT NULL,
+      script VARCHAR(1000) NOT NULL, checksum INT, installed_by VARCHAR(100) NOT NULL,
+      installed_on TEXT NOT NULL DEFAULT (strftime('%%Y-%%m-%%d %%H:%%M:%%f','now')),
+      execution_time INT NOT NULL, success BOOLEAN NOT NULL);
+    CREATE INDEX %s ON %s (success);
+    """
             .formatted(table, quote(table.getName() + "_s_idx"), quote(table.getName()))
         + (baseline ? getBaselineStatement(table) + ";\n" : "");
   }

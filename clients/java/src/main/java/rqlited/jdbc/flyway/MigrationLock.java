@@ -69,13 +69,12 @@ final class MigrationLock implements AutoCloseable {
       boolean released = false;
       while (!released) {
         released =
-            attempt(
-                statement -> {
-                  if (value(statement, EXISTS) != null && beat(statement)) {
-                    statement.execute("DROP TABLE " + TABLE);
-                  }
-                  return true;
-                });
+            attempt(statement -> {
+              if (value(statement, EXISTS) != null && beat(statement)) {
+                statement.execute("DROP TABLE " + TABLE);
+              }
+              return true;
+            });
       }
     }
   }

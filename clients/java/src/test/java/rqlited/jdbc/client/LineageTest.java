@@ -42,11 +42,10 @@ class LineageTest {
         assertEquals(
             parts[3],
             hosts.stream()
-                .map(
-                    seen ->
-                        seen.isEmpty()
-                            ? "-"
-                            : lineage.hasReplaced(seen) || lineage.contests(seen) ? "no" : "yes")
+                .map(seen ->
+                    seen.isEmpty()
+                        ? "-"
+                        : lineage.hasReplaced(seen) || lineage.contests(seen) ? "no" : "yes")
                 .collect(Collectors.joining(" ")),
             line);
         cases++;
