@@ -26,13 +26,26 @@ class AgeIT {
       db.setAutoCommit(false);
       // Each call of these two transactions gets a turn as its channel's last.
       for (int left = 1; left <= 5; left++) {
-        set(db, "session.transport.router.channel.stream", 0xffff - 2 * left);
+        set(db, "session.transport.router.channel.stream", Integer.MAX_VALUE - 2 * left);
         assertEquals(left - 1, scalar(db, "SELECT count(*) FROM t"));
         db.commit();
         exec(db, "INSERT INTO t VALUES (1)");
         assertEquals(left, scalar(db, "SELECT count(*) FROM t"));
         db.commit();
         assertTrue(db.isValid(60));
+      }
+    }
+  }
+
+  @Test
+  void streamIdsUseEveryByte() throws Exception {
+    try (Node node = new Node();
+        Connection db = connect(node)) {
+      for (int bits : new int[] {8, 16, 24}) {
+        set(db, "session.transport.router.channel.stream", (1 << bits) - 3);
+        for (int i = 0; i < 5; i++) {
+          assertEquals(i, scalar(db, "SELECT " + i));
+        }
       }
     }
   }

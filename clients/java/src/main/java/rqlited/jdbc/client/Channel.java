@@ -55,9 +55,7 @@ final class Channel implements AutoCloseable {
   private static final int PREFIX_BYTES = 5;
   private static final int IDLE_MS = 1000;
   private static final int MAX_DEADLINE_MS = 99_999_999;
-
-  /** HttpCore's FrameInputBuffer misreads bits 16 to 23 of a stream ID. */
-  private static final int LAST_STREAM = 0xffff;
+  private static final int LAST_STREAM = Integer.MAX_VALUE;
 
   /** The addresses that have responded to HTTP/2 without TLS. */
   private static final Set<InetSocketAddress> CLEAR_TEXT_PEERS = ConcurrentHashMap.newKeySet();
