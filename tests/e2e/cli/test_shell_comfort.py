@@ -1,5 +1,7 @@
 # What makes the shell pleasant at a terminal: modes, Tab, times, progress.
+import http.server
 import json
+import queue
 import re
 import shutil
 import signal
@@ -70,31 +72,37 @@ def test_a_typed_write_tells_its_time_unless_the_timer_is_off(server, terminal):
 @pytest.mark.parametrize("command", [".backup", ".dump", ".restore", ".boot"])
 def test_a_file_shows_how_far_it_has_come(terminal, tmp_path, command):
     """The node stalls amid the file until that was seen."""
-    sends, seen = command in (".restore", ".boot"), threading.Event()
+    sends, seen, estimated = command in (".restore", ".boot"), threading.Event(), queue.Queue()
     if sends:
         with open(tmp_path / "f", "wb") as f:
             f.write(b"SQLite format 3\0")
             f.truncate(200_000_000)
 
-    def serve(connection):
-        with connection:
-            while head := connection.recv(4096):
-                if not head.startswith((b"GET ", b"POST ")):  # a query's body, in a packet of its own
-                    continue
-                if b"/status" in head or b"/db/query" in head:
-                    body = b'{"results":[{"values":[[4000]]}]}' if b"page_count" in head else b"{}"
-                    connection.sendall(b"HTTP/1.1 200 OK\r\nX-Rqlite-Features: exact, nofk\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
-                    continue
-                connection.sendall(b"HTTP/1.1 100 Continue\r\n\r\n" if sends else b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 1000)
-                seen.wait(PATIENCE)
-                return
+    class Handler(http.server.BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+        has_estimate = False  # the shell waits a second for it, and then goes on with a new connection
 
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        def accept():
-            for _ in range(1 + sends):  # a write takes a new connection
-                threading.Thread(target=serve, args=(listener.accept()[0],), daemon=True).start()
-        threading.Thread(target=accept, daemon=True).start()
-        t = terminal(types.SimpleNamespace(address=("-p", listener.getsockname()[1])), f"{command} {tmp_path}/f")
+        def do_GET(self):
+            if not self.path.startswith(("/status", "/db/query")):
+                self.wfile.write(b"" if sends else b"HTTP/1.1 200 OK\r\n\r\n" + b"x" * 1000)
+                estimated.put(self.has_estimate)
+                seen.wait(PATIENCE)
+                self.close_connection = True
+                return
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            self.has_estimate = "page_count" in self.path
+            body = b'{"results":[{"values":[[4000]]}]}' if self.has_estimate else b"{}"
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nX-Rqlite-Features: exact, nofk\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+
+        do_POST = do_GET
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as node:
+        threading.Thread(target=node.serve_forever, daemon=True).start()
+        for _ in range(5):
+            t = terminal(types.SimpleNamespace(address=("-p", node.server_port)), f"{command} {tmp_path}/f")
+            if estimated.get(timeout=PATIENCE) or sends:
+                break
+        node.shutdown()
         t.expect((r"B of 200 MB \(\d+%\)" if sends else r"1\.0 kB of about 4\.0 kB \(25%\)") + r", [\d.]+ [kMG]?B/s, \d+:\d\d left")
         seen.set()
         t.expect(r"\r\x1b\[K")
