@@ -6,8 +6,7 @@ PACKAGES_TEST := $(PACKAGES) libcmocka-dev python3 python3-pip python3-pytest py
     nghttp2-client curl openssl age iproute2 mold tzdata
 PACKAGES_EXHAUSTIVE := $(PACKAGES_TEST) $(PACKAGES_BROWSER) python3-venv git zip sqlcipher dnsmasq-base valgrind
 PACKAGES_FUZZ := clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
-PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-venv $$(command -v go >/dev/null || echo golang-go) \
-    $$(command -v npm >/dev/null || echo npm)
+PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-venv
 
 test: deps-test ## install dependencies, build, run the quick tier (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
