@@ -81,10 +81,10 @@ build/clients/pages/better-sqlite3: FORCE
 	@{ node --version; sha256sum tests/clients/pages/better-sqlite3/*; } | $(CACHED) 'cp tests/clients/pages/better-sqlite3/* "$$OUT"; \
 	    cd "$$OUT"; MAKEFLAGS= CFLAGS=-O0 CXXFLAGS=-O0 npm install --no-audit --no-fund --silent'
 
-# Servers for --dir. PocketBase needs Go 1.25, and shares its unoptimised standard library with modernc.
+# Servers for --dir. PocketBase shares its unoptimised standard library with modernc.
 build/clients/pocketbase: FORCE | build/clients/modernc
 	@go version | $(CACHED) 'CGO_ENABLED=0 GOBIN=$$OUT \
-	    go install -gcflags="all=-N -l" -ldflags="-s -w" github.com/pocketbase/pocketbase/examples/base@v0.36.8'
+	    go install -gcflags="all=-N -l" -ldflags="-s -w" github.com/pocketbase/pocketbase/examples/base@v0.40.4'
 build/clients/gitea: FORCE
 	@gitea --version 2>/dev/null | $(CACHED) 'if command -v gitea; then install -D -t "$$OUT/bin" "$$(command -v gitea)"; \
 	    else rmdir "$$OUT"; micromamba create -y -q -p "$$OUT" -c conda-forge --no-deps gitea=1.25.5; fi'
