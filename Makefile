@@ -31,7 +31,8 @@ FORTIFY   := $(if $(call takes,-O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -includ
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
              $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$(FORTIFY))
 OPT_release := -O2 $(HARDENING)
-LINK_release := -Wl,-z,relro -Wl,-z,now
+# Not every toolchain defaults to a build ID, by which debuggers find symbols, or to RUNPATH, which yields to LD_LIBRARY_PATH.
+LINK_release := -Wl,-z,relro -Wl,-z,now -Wl,--build-id -Wl,--enable-new-dtags
 OPT_asan    := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
 OPT_tsan    := -O1 -fsanitize=thread
 OPT_fuzz    := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
