@@ -3,9 +3,8 @@
 CLIENTS_ENV := $(CURDIR)/build/clients
 
 PACKAGES_CLIENTS  := $(PGO_PACKAGES) python3-venv git openssl ca-certificates nginx haproxy \
-    $$(command -v go >/dev/null || echo golang-go) $$(command -v npm >/dev/null || echo npm) \
     sqlite3 php-cli php-sqlite3 php-intl php-mbstring php-xml ruby-activerecord ruby-sqlite3 libdbd-sqlite3-perl \
-    fossil musl-tools libxerial-sqlite-jdbc-java $$(command -v javac >/dev/null || echo default-jdk-headless)
+    fossil musl-tools libxerial-sqlite-jdbc-java
 RUN_TEST_SOURCES  := build/clients/django build/clients/mediawiki
 PYTHON_LIBRARIES  := build/clients/libsql-python build/clients/sqlalchemy-2.0
 DJANGO_LATEST     := $(if $(SOAK)$(filter soak,$(TIER)),build/clients/django-latest)
@@ -34,11 +33,11 @@ go-cache:
 # It runs again when its own text or the output of PINS changes.
 CACHED = python3 -B tests/e2e/tool_cache.py $@
 
-# Compiling grpcurl takes minutes, so prefer a binary. Debian 12's Go compiles 1.9.1.
+# Compiling grpcurl takes minutes, so prefer a binary.
 build/clients/grpcurl: FORCE
 	@command -v grpcurl | $(CACHED) 'if command -v grpcurl; then cp "$$(command -v grpcurl)" "$$OUT"; \
 	    elif command -v micromamba && micromamba create -y -q -p "$$OUT/env" -c conda-forge grpcurl; then ln -s env/bin/grpcurl "$$OUT"; \
-	    else GOBIN=$$OUT go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.1; fi'
+	    else GOBIN=$$OUT go install github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.9.4; fi'
 build/clients/bin/grpcurl: build/clients/grpcurl | build/clients/installed ; @ln -sf ../grpcurl/grpcurl $@
 
 # Only Django's source package has its tests.
