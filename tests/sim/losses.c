@@ -239,8 +239,10 @@ void losses_give_up(struct sim *w)
         struct host *h = &w->hosts[i],
                     *leader = &w->hosts[h->hears_only - !!h->hears_only];
 
-        /* An original that returns may itself be an unconfirmed copy. */
-        if (h->up) h->unproven = strcmp(raft_unproven(h->raft), h->id) == 0;
+        /* An original that returns may itself be an unconfirmed copy. A node reports that
+         * only once it knows the members. */
+        if (h->up && raft_config(h->raft)->n)
+            h->unproven = strcmp(raft_unproven(h->raft), h->id) == 0;
         if (!h->hears_only) continue;
         if (leader->up && raft_role(leader->raft) == RAFT_LEADER &&
             raft_term(leader->raft) == h->hears_term)

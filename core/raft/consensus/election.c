@@ -263,10 +263,11 @@ static bool election_has_majority(const struct raft *r)
     return granted == voters || voters - sure <= voters / 2;
 }
 
-/* All that earlier leaders have committed lies before an entry of this term. */
+/* All that earlier leaders have committed lies before an entry of this term. Term 0 has none. */
 void election_prove(struct raft *r)
 {
-    if (!r->unproven || entries_term(&r->log, r->apply_to) != r->term) return;
+    if (!r->unproven || r->term == 0 || entries_term(&r->log, r->apply_to) != r->term)
+        return;
     if (r->role != RAFT_LEADER && r->followed_term != r->term) return;
     r->unproven = false;
     r->fx->proven = true;

@@ -521,6 +521,20 @@ static void a5_an_unproven_vote_elects_only_with_all_others(void **state)
     machine_close(&m);
 }
 
+static void a5_a_copy_from_before_the_bootstrap_stays_unproven(void **state)
+{
+    struct machine m;
+
+    (void)state;
+    machine_open(&m, "a");
+    raft_restore_unproven(m.r);
+    assert_false(machine_tick(&m, 1)->proven);
+    machine_bootstrap(&m, "a b c");
+    machine_sync(&m);
+    assert_string_equal(raft_unproven(m.r), "a");
+    machine_close(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -543,6 +557,7 @@ int main(void)
         cmocka_unit_test(a5_who_lacks_what_it_promised_notices),
         cmocka_unit_test(a5_whose_former_disk_is_back_learns_that_it_was_replaced),
         cmocka_unit_test(a5_an_unproven_vote_elects_only_with_all_others),
+        cmocka_unit_test(a5_a_copy_from_before_the_bootstrap_stays_unproven),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
