@@ -3,6 +3,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+from contextlib import suppress
 
 import pytest
 from conftest import ROOT, RQLITED, VARIANT, wait_until
@@ -81,8 +82,10 @@ def test_an_entry_of_another_pin_is_not_applied_although_the_engine_file_allows_
     pathlib.Path(node.kill().in_data("engine")).write_bytes(engine)
     node.program = RQLITED
     node.launch().wait_log(f"it was logged with SQLite {LATER}")
-    assert "7" not in node.post("/db/query", ["SELECT * FROM t"]).text.partition("values")[2]
-    node.kill()
+    with suppress(ConnectionError):  # it is about to exit
+        assert "7" not in node.post("/db/query", ["SELECT * FROM t"]).text.partition("values")[2]
+    assert node.wait_end() == 1
+    assert "could not apply entry" in node.log()
 
 
 @pytest.mark.parametrize("release, kind", [(SECOND, "memory"), (FOURTH, "disk")])
