@@ -3,7 +3,7 @@ import itertools
 import subprocess
 
 import pytest
-from conftest import BIN, wait_until
+from conftest import BIN, VARIANT, wait_until
 from json_connection import Connection
 from releases import TENTH, released_binary, released_launcher
 from test_old_build import CALM, SCHEMA, add, check_equal, lead
@@ -165,6 +165,7 @@ def successful_predictions(node, directory, launcher):
     return [predict for predict in PREDICTIONS if node.execute("DELETE FROM account") and predict(node)]
 
 
+@pytest.mark.skipif(VARIANT == "tsan", reason="Python cannot load TSan with the launcher's library")
 def test_no_prediction_succeeds(node, directory):
     assert successful_predictions(node, directory, f"{BIN}/rqlite-run") == []
 
