@@ -36,9 +36,10 @@ struct budget {
                              any */
 };
 
+/* One thread at a time changes a share. Others may read `held` meanwhile. */
 struct share {
     struct budget *budget; /* NULL: nothing is counted */
-    uint64_t held;
+    _Atomic uint64_t held;
 };
 
 static inline void budget_give(struct budget *b, uint64_t bytes)
@@ -122,6 +123,14 @@ static inline void budget_share_shrink(struct share *s, uint64_t bytes)
 static inline void budget_share_end(struct share *s)
 {
     budget_share_shrink(s, 0);
+}
+
+/* Transfers what `from` holds to a share of the same budget. */
+static inline void budget_share_merge(struct share *to, struct share *from)
+{
+    if (from->held == 0) return;
+    to->held += from->held;
+    from->held = 0;
 }
 
 /* Count it in another part of the same whole from now on, be there room for it or not. */

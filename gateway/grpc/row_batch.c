@@ -286,8 +286,7 @@ void row_batch_finish(struct row_batch *b, struct grpc_status status,
             GRPC_STATUS(RESOURCE_EXHAUSTED, EXECUTED,
                         "the statements ran, but their results exceed -http-max-memory");
     }
-    b->call->x->memory.held += b->memory.held; /* until the response is sent */
-    b->memory.held = 0;
+    budget_share_merge(&b->call->x->memory, &b->memory); /* until the response is sent */
     grpc_finish(b->call, status, &b->out);
 }
 

@@ -179,8 +179,7 @@ void hrana_response_end(struct hrana_call *c)
                             "the response exceeds -http-max-memory; writes in this "
                             "request may have been applied");
     } else {
-        c->x->memory.held += c->out_memory.held; /* until the response is sent */
-        c->out_memory.held = 0;
+        budget_share_merge(&c->x->memory, &c->out_memory); /* until it is sent */
         http_respond(c->x, &response_ok, out);
     }
     response_free(c);

@@ -211,9 +211,10 @@ static uint32_t http2_count_light(const struct hconn *c)
 
     for (const struct list *l = streams->next; l != streams; l = l->next) {
         const struct exchange *e = LIST_ITEM(l, struct exchange, link);
+        const uint64_t held = e->x.memory.held; /* grows while another thread parses */
 
-        if (!e->dispatched || e->guest || e->x.memory.held > left) continue;
-        left -= e->x.memory.held;
+        if (!e->dispatched || e->guest || held > left) continue;
+        left -= held;
         n++;
     }
     return n;

@@ -1,5 +1,6 @@
 """Thousands of streams on one HTTP/2 connection, and what keeps their memory bounded."""
 import collections
+import gzip
 import json
 import shutil
 import struct
@@ -131,6 +132,17 @@ def test_only_complete_requests_raise_the_offer(node):
         assert limits(exchange(c, [frame(DATA, END_STREAM, i, b"[]") for i in streams(100)]))[-1] == 200
         assert limits(exchange(c, [frame(RST_STREAM, 0, i, struct.pack(">I", CANCEL)) for i in streams(100)]))[-1] == 100
         assert refused(exchange(c, [post(i, "/db/execute", None) for i in streams(200, first=201)])) == 0  # were in flight
+
+
+def test_the_offer_is_computed_while_another_thread_decodes_a_call(node):
+    """A compressed message is decoded off the connection's thread, and its call then holds more memory."""
+    message = gzip.compress(statements(f"SELECT 'length ' || length('{'x' * 500000}') AS n"))
+    call = "/rqlite.v1.Database/Query", struct.pack(">BI", 1, len(message)) + message, GRPC, ("grpc-encoding", "gzip")
+    with Client(node.start().http) as c:
+        exchange(c, [post(i, "/db/execute", None) for i in streams(60)])
+        for stream in streams(10, first=121):
+            c.send(post(stream, *call))
+            assert b"length 500000" in c.answer(stream)
 
 
 def test_many_waiting_calls_can_be_cancelled_at_once(node):
