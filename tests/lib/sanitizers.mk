@@ -2,6 +2,8 @@
 
 # -O2 merges byte loads into words. Checking each byte separately would dominate the storage tests.
 build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
+# TSan treats every clone() as a fork, and resets its own state in the child. This child shares the parent's memory.
+build/tsan-pic/clients/run/pages/hook/identity.o: FLAGS += -Dclone=__clone
 # The unit tests of the database layer get an instrumented SQLite. Its object replaces the library's, which is linked later.
 build/asan/sqlite/sqlite3.o: SQLITE_CC = $(CC) $(OPT_asan) -Og -g1 -fno-omit-frame-pointer -pthread $(SQLITE_FLAGS)
 $(filter build/asan/tests/unit/db/%,$(UNIT_BIN)): build/asan/sqlite/sqlite3.o
