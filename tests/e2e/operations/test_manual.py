@@ -11,7 +11,7 @@ import pages_hosts
 import pytest
 import toolbox
 from build_parts import forwarder
-from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, free_ports, spare_the_disk, wait_until
+from conftest import BIN, CALM, ROOT, SANITIZER_SPOKE, VARIANT, free_ports, spare_the_disk, wait_until
 
 EXAMPLE = re.compile(r"^ *```sh test(?: fresh)?\n(.*?)^ *```\n(?: *```text\n(.*?)^ *```\n)?", re.MULTILINE | re.DOTALL)
 STARTS_FIRST_NODE = re.compile(r"\brqlited .*\b(data|node1|node\$1) .*2>", re.DOTALL)
@@ -56,6 +56,8 @@ def test_the_examples_succeed_and_print_what_the_page_shows(page, node, tmp_path
     if re.search("--pages|--dir", script) and pages_hosts.missing_support():
         pytest.skip(pages_hosts.missing_support())
     forwards = bool(re.search(r"rqlite-run (?!.*--(pages|dir)).* -- ", script.replace("\\\n", " ")))
+    if forwards and VARIANT == "tsan":
+        pytest.skip("the program would need TSan's runtime")
     if "vec/sqlite_vec" in script:
         environment = Path(toolbox.python_with("sqlite-vec", "sqlite-vec==0.1.9")).parents[1]
         (tmp_path / "vec").symlink_to(next(environment.glob("lib/*/site-packages")))
