@@ -47,14 +47,14 @@ LINK_cross  := $(LINK_release)
 SQLITE_LIB = $(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a
 FLAGS    := $(STANDARD) -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp -Ibuild/sqlite $(EXTRA_FLAGS)
-REQUIRED_PC := libprotobuf-c libevent libevent_pthreads libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
+REQUIRED_PC := libprotobuf-c libevent libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
 LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))
 RUN_PC      := libprotobuf-c libnghttp2 libssl libcrypto
 LAUNCHER_PC := $(RUN_PC) sqlite3 libevent
 RUN_STATIC   = $(filter -l%,$(filter-out -ldl -lm -lpthread,$(shell pkg-config --static --libs $(1))))
 PKG_CFLAGS = $(shell pkg-config --cflags $(LIBS_PC) 2>/dev/null)
 PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
-NODE_LIBS  = $(call PKG_LIBS,$(LLHTTP_PC) libprotobuf-c libevent libevent_pthreads libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
+NODE_LIBS  = $(call PKG_LIBS,$(LLHTTP_PC) libprotobuf-c libevent libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib $(LLHTTP_PC)) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
 PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
