@@ -21,7 +21,7 @@ CLEANUP_SECONDS = 20
 PRELOADED = ("pytest", "ctypes", "http.client", "json", "pdb", "sqlite3", "unittest", "xml.etree.ElementTree")
 # These files have too many long cases in the soak tier for one process.
 SOAK_PROCESSES = {"test_slow_links": 6, "test_dead_connections": 3, "test_slow_disks": 2, "test_scaling": 2, "test_bad_sectors": 2,
-                  "test_rolling_back": 2, "test_django_suite": 3, "test_connection_age": 2}
+                  "test_rolling_back": 2, "test_django_suite": 3, "test_connection_age": 2, "test_statefulset": 4}
 
 
 @dataclass(eq=False)
