@@ -23,7 +23,7 @@ include tests/sqlite/sqlite.mk
 
 test-released-clients: ## run the latest release's client tests, with its clients and the current ones (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
-	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PYTHON_LIBRARIES)
+	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(DJANGO_LATEST) $(PYTHON_LIBRARIES)
 	@T="$(T)" bash tests/released_clients/run
 
 deps-test: ; @bash deploy/build/install-packages $(PACKAGES_TEST)
