@@ -2,9 +2,9 @@
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
-import apsw
 import pytest
 from conftest import ROOT, wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, SQLITE3, Stopped, empty_site, site  # noqa: F401 (fixtures)
@@ -77,8 +77,8 @@ def test_concurrent_python_processes_lose_no_commit_in_a_crash(site, mode):
 
 @pytest.mark.soak
 def test_the_random_test_passes_with_a_sqlite_that_writes_a_frames_page_first(play, empty_site):
-    assert apsw.SQLITE_VERSION_NUMBER >= 3055000
-    shutil.copytree(Path(apsw.__file__).parent, empty_site.directory / "apsw")
+    # The hosts have another Python than the tests.
+    subprocess.check_call([sys.executable, "-m", "pip", "--python", PYTHON, "install", "-q", "--target", empty_site.directory, "apsw==3.55.0.0"])
     empty_site.env |= {"SQLITE_MODULE": "apsw", "PYTHONPATH": str(empty_site.directory)}
     play(int(os.environ.get("SEED") or 1), int(os.environ.get("ROUNDS") or 48), ["WAL", "WAL", "DELETE"])
 

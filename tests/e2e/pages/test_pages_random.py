@@ -107,7 +107,7 @@ class Run:
 
     def settle(self):
         """Connects again, and finds the outcome of a pending transaction in one that is acknowledged."""
-        while True:
+        def attempt():
             self.disconnect()
             with contextlib.suppress(Stopped):
                 self.connect(self.hosts)
@@ -120,7 +120,11 @@ class Run:
                 self.worker("COMMIT")
                 self.check(state)
                 self.state, self.possible = state, [state]
-                return self.check_cluster()
+                self.check_cluster()
+                return True
+            return False
+
+        wait_until(attempt, "an acknowledged transaction", pause=0)
 
     def kill_worker(self):
         with contextlib.suppress(ProcessLookupError):
