@@ -43,6 +43,8 @@ EXCLUDED = {
         "get_or_create.tests.UpdateOrCreateTransactionTests.test_creation_in_transaction",
     "it expects a list of modes without LOCKING": "backends.sqlite.tests.TestTransactionMode.test_invalid_transaction_mode",
     "it times Django's XML parser, without a database": "serializers.test_deserialization.TestDeserializer.test_crafted_xml_performance",
+    "Django 5.2 fails it on Python 3.15, without a database":
+        "admin_views.test_templatetags.AdminTemplateTagsTest.test_inclusion_admin_node_deferred_annotation",
     "it counts protobuf's descriptors as leaked objects": "select_related.tests.SelectRelatedTests.test_select_related_memory_leak",
     "it expects a probe for JSON functions, which every server has":
         "backends.sqlite.test_features.FeaturesTests.test_supports_json_field_operational_error",
