@@ -51,7 +51,8 @@ class Project:
 def test_a_second_run_repeats_only_what_has_not_passed(tmp_path):
     project = Project(tmp_path)
     ran, rows = project.run(status=1, BROKEN="1")
-    assert {"sqlite-json", "archives", "seeds", "asan-e2e", "tsan-unit", "soak-e2e"} < ran and rows["archives"] == "failed" and rows["pgo"].startswith("passed")
+    assert {"sqlite-json", "archives", "seeds", "asan-e2e-1of2", "tsan-unit", "soak-e2e"} < ran
+    assert rows["archives"] == "failed" and rows["pgo"].startswith("passed")
     ran, rows = project.run()
     assert ran - {"soak-deploy", "soak-image"} == {"archives"} and rows["archives"].startswith("passed")
     project.commit()
