@@ -45,11 +45,25 @@ static void wal_lane_give_back(struct wal_lane *w, struct mail *jobs)
     }
 }
 
+static size_t wal_lane_bytes_to_append(const struct wal_job *job)
+{
+    size_t bytes = 0;
+
+    if (job->kind != WAL_JOB_PERSIST) return 0;
+    for (size_t i = 0; i < job->n_entries; i++)
+        if (job->entries[i].payload) bytes += job->entries[i].payload->len;
+    return bytes;
+}
+
 /* Whoever has the log.  What it needs the disk for may never end: see room_hangs(). */
 static enum err wal_lane_use_wal(struct wal_lane *w, struct mail *jobs, struct why *why)
 {
+    size_t bytes = 0;
     enum err e;
 
+    for (struct mail *m = jobs; m; m = m->next)
+        bytes += wal_lane_bytes_to_append(LIST_ITEM(m, struct wal_job, mail));
+    atomic_store_explicit(&w->o.room->log_bytes, bytes, memory_order_release);
     atomic_store_explicit(&w->o.room->log_since_ns, clock_mono_ns(w->o.clock),
                           memory_order_relaxed);
     e = walworker_run(w->o.wal, jobs, why); /* each job carries its outcome back */
@@ -190,14 +204,11 @@ void wal_lane_run_own_jobs(struct wal_lane *w)
  */
 static bool wal_lane_sync_here(const struct wal_lane *w, const struct wal_job *job)
 {
-    size_t bytes = 0;
-
     if (w->on_thread > 0 || job->kind != WAL_JOB_PERSIST) return false;
     if (!job->has_work && !job->drop_before && !job->members) return true;
     if (raft_config(w->o.raft)->n != 1) return false;
-    for (size_t i = 0; i < job->n_entries; i++)
-        if (job->entries[i].payload) bytes += job->entries[i].payload->len;
-    return bytes <= SYNC_HERE_BYTES && wal_lane_now_ms(w) >= w->slow_disk_until_ms;
+    return wal_lane_bytes_to_append(job) <= SYNC_HERE_BYTES &&
+           wal_lane_now_ms(w) >= w->slow_disk_until_ms;
 }
 
 void wal_lane_submit(struct wal_lane *w, struct wal_job *job)

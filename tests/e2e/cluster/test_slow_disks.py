@@ -173,6 +173,34 @@ def test_slow_leader_hands_over_during_large_writes(wan):
     wan.check(elections=1)
 
 
+@pytest.mark.exhaustive
+def test_the_long_sync_of_a_large_write_ends_no_transaction(wan):
+    leader, *_ = wan.start(sync_ms=0, rtt_ms=2)
+    leader.write("CREATE TABLE own(a)")
+    db = Connection(leader)
+    db.run("BEGIN CONCURRENT; INSERT INTO own VALUES(7)")
+    for node in wan.nodes:
+        node.disk.set(2000)
+    wan.client(leader).write(25_000_000)
+    for node in wan.nodes:
+        node.disk.set(0)
+    db.run("COMMIT")
+    wan.check()
+    assert leader.one("SELECT a FROM own") == 7
+
+
+@pytest.mark.soak
+def test_leader_whose_disk_hangs_during_a_large_write_hands_over(wan):
+    leader, *followers = wan.start(sync_ms=0, rtt_ms=2)
+    leader.disk.set(600_000)
+    wan.client(leader).write(25_000_000)
+    leader.wait_log("the disk hangs here")
+    wait_until(lambda: wan.elections(), "an election")
+    leader.kill()
+    wan.wait_leader(*followers)
+    assert followers[0].one("SELECT count(*) FROM t") == 1
+
+
 @pytest.mark.soak
 @unmixed_variants
 def test_nodes_with_slow_disks_elect_a_leader(wan):
