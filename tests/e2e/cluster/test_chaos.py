@@ -160,12 +160,15 @@ class late_request:
         self.s.sendall(self.data)
 
     def answer(self):
-        """The one result, {} if it was refused."""
+        """The one result, {} if it was refused or its outcome is unknown."""
         r = http.client.HTTPResponse(self.s)
         try:
             r.begin()
             body = r.read()
-            return json.loads(body).get("results", [{}])[0] if r.status == 200 else {}
+            if r.status != 200:
+                return {}
+            response = json.loads(body)
+            return {} if "error" in response else response["results"][0]
         except (OSError, http.client.HTTPException):
             return {}
         finally:
