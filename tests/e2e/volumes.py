@@ -9,17 +9,18 @@ import pytest
 from conftest import wait_until
 
 FS_IOC_SHUTDOWN, NOLOGFLUSH = 0x8004587d, 2
+MEBIBYTES = 400
 
 
 class Volume:
     """A disk of its own for a node's data directory."""
 
-    def __init__(self, node, image):
+    def __init__(self, node, image, mebibytes=MEBIBYTES):
         self.node, self.image = node, image
         node.syncs = True
         os.makedirs(node.data)
         with open(image, "wb") as f:
-            f.truncate(400 << 20)
+            f.truncate(mebibytes << 20)
         subprocess.run(["mkfs.ext4", "-q", "-F", image], check=True)
 
     def attach(self):
@@ -44,10 +45,11 @@ class Volume:
 
 
 @pytest.fixture
-def volume(node, directory):
+def volume(node, directory, request):
+    """An indirect parameter sets its size in MiB."""
     if os.geteuid() != 0 or not shutil.which("mkfs.ext4"):
         pytest.skip("needs root and mkfs.ext4")
-    made = Volume(node, os.path.join(directory, "image"))
+    made = Volume(node, os.path.join(directory, "image"), getattr(request, "param", MEBIBYTES))
     if not made.attach():
         pytest.skip("mounting is not allowed here")
     yield made

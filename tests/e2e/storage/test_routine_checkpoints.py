@@ -115,7 +115,9 @@ def test_snapshots_count_the_frames_of_routine_checkpoints_and_keep_the_wal_file
 
 
 @pytest.mark.soak
+@pytest.mark.parametrize("volume", [600], indirect=True)
 def test_an_automatic_snapshot_frees_the_wal_file_on_a_small_disk(node, volume):  # noqa: F811
+    """The changes must stay below a third of the free space, or that limit causes the snapshot first."""
     writer = Writer(node.start(*FLAGS))
     writer.write((64 << 20) // (STEP * (PAGE + 24)) + 1)
     wait_until(lambda: counter(node, "num_wal_snapshots") == 1, "a snapshot after 64 MiB")
