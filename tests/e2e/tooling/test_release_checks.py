@@ -51,7 +51,7 @@ class Project:
 def test_a_second_run_repeats_only_what_has_not_passed(tmp_path):
     project = Project(tmp_path)
     ran, rows = project.run(status=1, BROKEN="1")
-    assert {"sqlite-json", "archives", "seeds", "asan-e2e-1of2", "tsan-unit", "soak-e2e"} < ran
+    assert {"sqlite-json", "archives", "seeds-1of2", "asan-e2e-1of2", "tsan-unit", "soak-e2e"} < ran
     assert rows["archives"] == "failed" and rows["pgo"].startswith("passed")
     ran, rows = project.run()
     assert ran - {"soak-deploy", "soak-image"} == {"archives"} and rows["archives"].startswith("passed")
@@ -76,9 +76,9 @@ def test_the_status_flags_a_part_that_took_over_30_minutes(tmp_path):
     project = Project(tmp_path)
     project.run("pgo")
     with open(tmp_path / "cache/release-checks.txt", "a") as record:
-        record.write("0123456789 seeds passed 2027-01-01 1860\n")
+        record.write("0123456789 fuzz passed 2027-01-01 1860\n")
     rows = project.run("status")[1]
-    assert "in 31.0 min: OVER 30 MINUTES" in rows["seeds"] and rows["pgo"].endswith(" min")
+    assert "in 31.0 min: OVER 30 MINUTES" in rows["fuzz"] and rows["pgo"].endswith(" min")
 
 
 @pytest.mark.soak
