@@ -18,6 +18,8 @@ void about_words_free(const char **words);
 #define ABOUT_COMPILER "gcc"
 #endif
 
+/* Before any thread starts. A frozen program reports the release that it is linked into. */
+void about_set_release(const char *version, const char *commit);
 /* "v1.0.0". */
 const char *about_version(void);
 /* "gcc-12.2" and the like. */
