@@ -9,12 +9,9 @@ from conftest import PATIENCE, ROOT, die_with_us, free_ports, wait_until
 from libsql_fixtures import drizzle_load, js, run  # noqa: F401 (fixture)
 
 
-def test_faults_between_the_package_and_a_node(js, cluster, make_node, previous_release, monkeypatch):
-    node, old = cluster.start(1)[1], make_node("old")
-    old.program = previous_release
-    old.start("-join", f"{node.host}:{node.raft}")
-    node.wait_ready()
-    for name, port in ("DATABASE_URL", node.http), ("OLD_URL", old.http), ("CLOSED_URL", free_ports(1)[0]):
+def test_faults_between_the_package_and_a_node(js, node, monkeypatch):
+    node.start()
+    for name, port in ("DATABASE_URL", node.http), ("CLOSED_URL", free_ports(1)[0]):
         monkeypatch.setenv(name, f"http://127.0.0.1:{port}")
     run("node", "failover.js")
 

@@ -39,21 +39,9 @@ def is_in_arrival_order(step, outcome):
 
 
 # Intended differences: the release, a test of the step and its new outcome, and the reason.
-CORRECTIONS = [
-    (LATEST, lambda step, new: "foreign_keys = OFF" in str(step) and new.error.startswith("transaction lost"),
-     "the PRAGMA now reaches its transaction, and so is the first to find that lost"),
-    (LATEST, lambda step, new: "transaction lost: this leader does not have it, as after" in new.error,
-     "the error no longer names a route that a driver's user cannot call"),
-]
+CORRECTIONS = []
 # Parts of the latest release's errors that are now worded differently. The beginnings, which programs match, are not among them.
-REWORDED = {
-    "others have changed what it was told": "another write changed data that this transaction read",
-    "another row has got an id that it was told": "a rowid assigned to this transaction was taken by another write",
-    "nothing of it was done, so run it again from its beginning": "nothing was applied; retry the whole transaction",
-    "nothing of it was done, and this leader does not have it; run it again from its beginning":
-        "this leader does not have it; nothing was applied; retry the whole transaction",
-    "the server could not carry it out": "the server could not execute the request",
-}
+REWORDED = {}
 
 
 def reworded(text):
@@ -109,10 +97,7 @@ def test_programs_of_the_previous_release_keep_their_results_and_rows(first_brea
 
 
 # Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.
-CORRECTED_RESULTS = [
-    (r"^GET /db/changes\?since=x", "since and Last-Event-ID have to be an index, or an event's id\n", "an id is no longer a number"),
-    (r"^default of tls_", "null", "an empty value now enables TLS, so tools must not offer one"),
-]
+CORRECTED_RESULTS = []
 ORDINARY_CLIENTS = {
     **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
     **{f"c-{api}": partial(ordinary_clients.c, api) for api in ("connection", "calls")},
@@ -146,35 +131,12 @@ def transcript(make_node, tmp_path):
     return record
 
 
-def differing_values(old, new):
-    if isinstance(old, dict) and isinstance(new, dict) and list(old) == list(new):
-        old, new = list(old.values()), list(new.values())
-    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        return [pair for a, b in zip(old, new, strict=True) for pair in differing_values(a, b)]
-    return [] if repr(old) == repr(new) else [(old, new)]
-
-
-def is_corrected_value(old, new):
-    """v1.7.0 replaced a binary blob by text with U+FFFD, text that is no date by year 1, and -1 by false."""
-    if isinstance(new, list):
-        return isinstance(old, str) and "\ufffd" in old and old == bytes(new).decode(errors="replace")
-    return (old is False and new is True) or (old == "0001-01-01T00:00:00Z" and isinstance(new, str) and not re.match(r"\d{4}-", new))
-
-
-def has_only_corrected_values(old, new):
-    try:
-        pairs = differing_values(*(json.loads(re.sub(r'(?<=":) ?#', "0", text)) for text in (old, new)))
-    except ValueError:
-        return False
-    return pairs and all(is_corrected_value(*pair) for pair in pairs)
-
-
 def assert_same(released, candidate, setup="this server"):
     """Only the release's labels count, so a build may add headers, metrics, options and keys of /status."""
     differences = []
     for (label, occurrence), old in released.items():
         new = candidate.get((label, occurrence), "(missing)")
-        if new in (old, reworded(old)) or has_only_corrected_values(old, new):
+        if new in (old, reworded(old)):
             continue
         if not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
             start = max(0, len(os.path.commonprefix([old, new])) - 80)

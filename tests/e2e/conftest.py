@@ -302,8 +302,8 @@ class Node:
             return f.read().decode("utf-8", "replace")
 
     def has_rebuilt(self):
-        """Whether the current run has logged a rebuild of its database. v1.7.0 says "made anew"."""
-        return bool(re.search("database (file )?(is|was|has been) (being |to be )?rebuilt|made anew", self.log()))
+        """Whether the current run has logged a rebuild of its database."""
+        return bool(re.search("database (file )?(is|was|has been) (being |to be )?rebuilt", self.log()))
 
     def wait_end(self, timeout=PATIENCE):
         status = self.process.wait(timeout)

@@ -39,6 +39,24 @@ DATE_LOOKUPS = ("SELECT (SELECT count(*) FROM t INDEXED BY direct WHERE date(cre
 OLD, NEW = [[0, 0, None, 2]], [[2, 2, 2, 0]]
 LARGE_ROWS = 8000
 
+# --- v1.7.0: unicode(), substr(), large REAL defaults, and FTS5's totals -----------------------
+
+CODE_SCHEMA = ["CREATE TABLE t(id INTEGER PRIMARY KEY, a, n, code AS (unicode(a)))", "INSERT INTO t VALUES(1, char(65535), -2000000000)",
+               "ALTER TABLE t ADD b REAL DEFAULT 9007199254740993", "ALTER TABLE t ADD c DOUBLE DEFAULT ('-9007199254740993')",
+               "ALTER TABLE t ADD third REAL DEFAULT 0.3333333333333333", "ALTER TABLE t ADD whole INT DEFAULT 9007199254740993"]
+CODE_AFFECTED = {"by_code": "(code)", "by_start": "(substr(a, n))", "by_b": "(b)", "by_c": "(id, c)", "far": "(SUBSTRING(a, -2000000000))",
+                 "domain": "(substr(a, instr(a, '@') + 1)) WHERE id"}
+CODE_UNAFFECTED = {"prefix": "(substr(a, 1, 3), substr(a, n, n)) WHERE id", "suffix": "(substr(a, -3), substr(a, 2)) WHERE id",
+                   "defaults": "(third, whole) WHERE id"}
+CODE_LOOKUPS = ("SELECT (SELECT count(*) FROM t INDEXED BY by_code WHERE code = unicode(char(65535))),"
+                " (SELECT count(*) FROM t INDEXED BY by_start WHERE substr(a, n) = substr(char(65535), -2000000000)),"
+                " (SELECT count(*) FROM t INDEXED BY by_b WHERE b = 9007199254740992.0)")
+RANKS_AGREE = "SELECT (SELECT rank FROM f('w1')) = (SELECT rank FROM g('w1'))"
+
+# --- v2.0.0: a unique index whose values collide in SQLite 3.55.0 ------------------------------
+
+DAYS = [["2026-01-01 24:00"], ["2026-01-02 09:00"], ["2026-01-05 24:00"]]
+
 
 def freeze(release, name, write, end=Node.stop, flags=()):
     """Stores the directory, a full backup as backup.db, and any incremental one."""
@@ -48,7 +66,7 @@ def freeze(release, name, write, end=Node.stop, flags=()):
         if not flags:
             pathlib.Path(directory, "backup.db").write_bytes(node.get("/db/backup").body)
         end(node)
-        parts = [part for part in ("1", "backup.db", "store") if pathlib.Path(directory, part).exists()]
+        parts = [part for part in ("1", "backup.db", "dump.sql", "store") if pathlib.Path(directory, part).exists()]
         releases.pack(f"{release}-indexes-{name}", directory, {}, parts)
 
 
@@ -116,3 +134,45 @@ def make_v1_6_0():
         freeze(releases.TENTH, end.__name__, write_dates, end)
     for name, write in [("large", large("end of month")), ("large-rolled-back", large("end of month", True)), ("large-right", large("+1 day"))]:
         freeze(releases.TENTH, name, write, flags=["-on-disk"])
+
+
+def write_codes(node, _directory):
+    node.execute(*CODE_SCHEMA, *(f"CREATE INDEX {name} ON t{text}" for name, text in (CODE_AFFECTED | CODE_UNAFFECTED).items()))
+
+
+def write_large_defaults(node, _directory):
+    node.execute("CREATE TABLE u(a, pad); INSERT INTO u VALUES(1, 0)", "ALTER TABLE u ADD b REAL NOT NULL DEFAULT 9007199254740993",
+                 "CREATE UNIQUE INDEX collides ON u(b)", "INSERT INTO u VALUES(2, 0, 9007199254740992)", "CREATE INDEX coll ON u(a + 1)")
+
+
+def write_ranks(node, _directory):
+    node.execute("CREATE VIRTUAL TABLE f USING fts5(a, b, content='', contentless_delete=1)", "CREATE VIRTUAL TABLE g USING fts5(a, b)")
+    for table in "fg":
+        node.execute(ROWS % 20 + f"INSERT INTO {table}(a, b) SELECT 'w' || i, printf('%.*c', i, 'x') || ' y' FROM n")
+        node.execute(f"DELETE FROM {table} WHERE rowid > 15")
+    assert not node.one(RANKS_AGREE)
+
+
+def make_v1_7_0():
+    freeze(releases.ELEVENTH, "kill", write_codes, Node.kill)
+    freeze(releases.ELEVENTH, "colliding", write_large_defaults)
+    freeze(releases.ELEVENTH, "ranks", write_ranks)
+
+
+def write_days(node, directory):
+    """The colliding row is an entry after the chain's base, so SQLite 3.55.0 would refuse it in a replay. Also stores dump.sql."""
+    node.execute("CREATE TABLE shift(d)", "CREATE UNIQUE INDEX one_a_day ON shift(date(d))", "CREATE INDEX by_day ON shift(date(d), d)",
+                 ["INSERT INTO shift VALUES(?)", *DAYS[0]])
+    node.restart("-auto-backup", releases.backup_config(directory)).wait_log("has a new base")
+    response = node.post("/db/execute?raft_index", [["INSERT INTO shift VALUES(?)", *day] for day in DAYS[1:]])
+    releases.wait_uploaded(directory, response.json["raft_index"])
+    assert node.query("SELECT d FROM shift ORDER BY rowid") == DAYS
+    pathlib.Path(directory, "dump.sql").write_bytes(node.get("/db/backup?fmt=sql").body)
+
+
+def make_v2_0_0():
+    for end in Node.kill, Node.stop:
+        freeze(releases.TWELFTH, f"colliding-{end.__name__}", write_days, end)
+
+
+GENERATORS = {releases.NINTH: make_v1_5_0, releases.TENTH: make_v1_6_0, releases.ELEVENTH: make_v1_7_0, releases.TWELFTH: make_v2_0_0}

@@ -3,7 +3,6 @@ import pathlib
 import tempfile
 
 import releases
-from conftest import wait_until
 from corrected_results import corrected_by, stored_right, write_all
 
 CACHED = "INSERT INTO truth VALUES(5 IS TRUE), (5 IS TRUE)"
@@ -18,8 +17,7 @@ def write(node, directory, *flags):
     version = node.get("/status?key=store.rules").json["newest"]
     assert stored_right(node, "old_") == corrected_by(version)
     last = node.post("/db/execute?raft_index", [CACHED]).json["raft_index"]
-    objects = pathlib.Path(directory, "store", "db.history")
-    wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
+    releases.wait_uploaded(directory, last)
     image, corruption = node.get("/db/backup").body, node.query(CORRUPTION)
     node.kill()
     return version, image, corruption

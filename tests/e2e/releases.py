@@ -25,15 +25,17 @@ import version20
 import version21
 import version22
 import version23
+import version25
 
 FIXTURES = pathlib.Path(__file__).parent / "released"
 FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH = "71987386", "7fe330a1", "bd2b8d2c", "32af3084", "8b46ee7d", "c8efc4fb"
-SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH = "eb5470b8", "a70785c4", "6291d62c", "86b68da1", "64a59647"
-RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH]
+SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH, TWELFTH = "eb5470b8", "a70785c4", "6291d62c", "86b68da1", "64a59647", "3d325e01"
+RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, TENTH, ELEVENTH, TWELFTH]
 LATEST = RELEASES[-1]  # the only release that CI compiles
-LATEST_VERSION = "v1.7.0"
+LATEST_VERSION = "v2.0.0"
 RULES_H = pathlib.Path(ROOT, "core/db/sql/rules.h").read_text()
 OLDEST_PEER, OLDEST_WRITE = (int(re.search(rf"DB_RULES_OLDEST_{name} = (\d+)", RULES_H)[1]) for name in ("PEER", "WRITE"))
+NEWEST = int(re.search(r"DB_RULES = (\d+)", RULES_H)[1])
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -103,6 +105,7 @@ def rows(node):
     tables += version21.TABLES if [version21.TABLES[0]] in names else []
     tables += version22.TABLES if [version22.TABLES[0]] in names else []
     tables += version23.TABLES if [version23.TABLES[0]] in names else []
+    tables += version25.TABLES if [version25.TABLES[0]] in names else []
     columns = {"corrected": "CAST(v AS TEXT), truth"}  # its blob was recorded as text
     return {table: node.query(f"SELECT rowid, {columns.get(table, '*')} FROM {table} ORDER BY 1", params="?level=none") for table in tables}
 
@@ -182,6 +185,8 @@ def write(node, release):
         version22.write(node)
     if version >= 23:
         version23.write(node)
+    if version >= 25:
+        version25.write(node)
 
 
 def single_node(program, directory):
@@ -227,6 +232,11 @@ def make_converted(program):
         pack(f"{SECOND}-converted", directory, expected, ["1"])
 
 
+def wait_uploaded(directory, index):
+    objects = pathlib.Path(directory, "store", "db.history")
+    wait_until(lambda: any(int(path.name.split("-")[4]) >= index for path in objects.glob("[!.]*")), "the upload")
+
+
 def back_up_incrementally(release, directory, config):
     """Returns the node, which has stopped, and its rows."""
     node = single_node(released_binary(release), directory).start("-auto-backup", config)
@@ -234,8 +244,7 @@ def back_up_incrementally(release, directory, config):
     node.wait_log("has a new base")
     write(node, release)
     last = node.post("/db/execute?raft_index", ["INSERT INTO t(v) VALUES('last')"]).json["raft_index"]
-    objects = pathlib.Path(directory, "store", "db.history")
-    wait_until(lambda: any(int(path.name.split("-")[4]) >= last for path in objects.glob("[!.]*")), "the upload")
+    wait_uploaded(directory, last)
     expected = rows(node)
     return node.stop(), expected
 
@@ -354,9 +363,15 @@ def main():
     if release in since(NINTH):
         import released_results
         released_results.make(program, f"{release}-wrong-results")
-    if release in (NINTH, TENTH):
+    if release in since(NINTH):
         import released_indexes
-        released_indexes.make_v1_5_0() if release == NINTH else released_indexes.make_v1_6_0()
+        released_indexes.GENERATORS[release]()
+    if release in since(ELEVENTH):
+        import released_requests
+        if release == ELEVENTH:
+            released_requests.make_version_23(program, f"{release}-version-23")
+        else:
+            released_requests.make_permissions(program, f"{release}-permissions")
     if release == FOURTH:
         import released_cluster
         for end in "clean", "killed":

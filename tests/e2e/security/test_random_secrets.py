@@ -3,10 +3,9 @@ import itertools
 import subprocess
 
 import pytest
-from conftest import BIN, VARIANT, wait_until
+from conftest import BIN, VARIANT
 from json_connection import Connection
 from releases import TENTH, released_binary, released_launcher
-from test_old_build import CALM, SCHEMA, add, check_equal, lead
 
 MASK, GOLDEN = 2**64 - 1, 0x9e3779b97f4a7c15
 MIXERS = [(30, 0xbf58476d1ce4e5b9), (27, 0x94d049bb133111eb), (31, 1)]
@@ -179,23 +178,3 @@ def test_every_prediction_succeeds_on_v1_6_0(node, directory):
 @pytest.mark.soak
 def test_the_launcher_of_v1_6_0_is_no_longer_predictable(node, directory):
     assert successful_predictions(node, directory, released_launcher(TENTH)) == []
-
-
-@pytest.mark.exhaustive
-def test_a_transaction_keeps_its_values_while_the_version_rises(cluster, previous_release):
-    old = add(cluster, previous_release, *CALM)
-    new = add(cluster, f"{BIN}/rqlited", *CALM, via=old)
-    add(cluster, new.program, *CALM, via=old)
-    lead(cluster, new)
-    new.execute(*SCHEMA, ACCOUNT)
-    db = Connection(new)
-    seen = db.run("BEGIN", "INSERT INTO account(name) VALUES('before') RETURNING id, token")
-    old.kill().program = new.program
-    old.start()
-    wait_until(lambda: "held_back_by" not in new.get("/status?key=store.rules").json, "the newest state machine version")
-    seen += db.run("INSERT INTO account(name) VALUES('after') RETURNING id, token")
-    db.run("COMMIT")
-    assert cluster.wait_same("SELECT id, token FROM account") == seen
-    new.execute("DELETE FROM account")
-    assert not write_of_a_transaction(new)
-    check_equal(cluster)

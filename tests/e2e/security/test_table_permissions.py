@@ -301,23 +301,6 @@ def test_both_users_files_apply_and_a_restore_refuses_the_same(cluster, tmp_path
     assert restored.start().query(counts) == [[5, 1, 1]]
 
 
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("old_leads", [True, False])
-def test_the_previous_release_never_runs_a_limited_request(cluster, tmp_path, previous_release, old_leads):
-    nodes = [start(cluster, tmp_path, {"app": ["all"] if is_old else OWN}, program=is_old and previous_release) for is_old in (old_leads, not old_leads)]
-    app = User(nodes[old_leads], "app")
-    nodes[0].execute(*SCHEMA[:5], SCHEMA[-1])
-    cluster.wait_same("SELECT * FROM secret")
-    before = contents(nodes[0])
-    for name, send in (ROUTES | READ_ROUTES | {"queue": lambda u, sql: u.post("/db/execute?queue&wait", [sql]).text}).items():
-        for sql in READS[0], "DELETE FROM secret", "DELETE FROM app_t":
-            assert_hides(send(app, sql), name)
-    assert "table permissions" in app.post("/db/execute", ["DELETE FROM app_t"]).text
-    assert "mine" in app.post("/db/query?level=none", ["SELECT v FROM app_t"]).text
-    assert contents(nodes[0]) == before
-    wait_equal_hashes(cluster)
-
-
 @pytest.mark.quick
 @pytest.mark.parametrize("own,everybody", [
     (["query:a", "query"], []), (["query:a", "execute"], []), (["query:a"], ["backup"]), (["query:a", "all"], []), (["schema:a", "load"], []),

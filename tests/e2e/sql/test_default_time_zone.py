@@ -176,50 +176,6 @@ def test_an_adoption_keeps_the_hosts_zone_without_a_warning(node):
 
 # --- the previous release -------------------------------------------------------------------
 
-@pytest.mark.exhaustive
-def test_a_rolling_upgrade_switches_after_the_last_voter_and_rolls_back(cluster, previous_release):
-    start(cluster, BERLIN, BERLIN, BERLIN, program=previous_release)[1].write(TABLE)
-    for node in cluster.nodes[:2]:
-        node.stop().program = RQLITED
-        lead(cluster, node.start()).write(INSERT)
-    lead(cluster, cluster[3]).write(INSERT)
-    cluster[3].stop().program = RQLITED
-    cluster[3].start()
-    wait_local(cluster, IN_BERLIN)
-    lead(cluster, cluster[1]).write(INSERT)
-    assert cluster.wait_same(ROWS) == [[IN_UTC]] * 3 + [[IN_BERLIN]]
-
-    cluster[3].stop().program = previous_release
-    os.rename(cluster[3].data, cluster[3].data + ".new")
-    cluster[3].start()
-    cluster[1].write(INSERT)
-    assert cluster.wait_same(ROWS) == [[IN_UTC]] * 3 + [[IN_BERLIN]] * 2
-    lead(cluster, cluster[3]).write(INSERT)
-    assert cluster.wait_same(ROWS) == [[IN_UTC]] * 3 + [[IN_BERLIN]] * 2 + [[IN_UTC]]
-
-
-@pytest.mark.exhaustive
-def test_a_rolling_upgrade_may_add_the_flag_for_utc(cluster, previous_release):
-    start(cluster, BERLIN, BERLIN, BERLIN, program=previous_release)[1].write(TABLE)
-    for node in cluster.nodes:
-        node.stop().program = RQLITED
-        lead(cluster, node.start("-time-zone=UTC")).write(INSERT)
-    assert cluster.wait_same(f"SELECT local, {LOCAL} FROM t") == [[IN_UTC] * 2] * 3
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("flags, local", [([], IN_UTC), ([f"-time-zone={BERLIN}"], IN_BERLIN)], ids=["utc", "flag"])
-def test_a_sole_voter_rolls_back_with_a_stored_zone(node, previous_release, flags, local):
-    node.program = previous_release
-    on_host(node, BERLIN).start().execute(TABLE, INSERT)
-    assert node.post("/snapshot").status == 200
-    node.stop().program = RQLITED
-    node.start().wait_log("storing the time zone")
-    wait_until(lambda: node.post("/snapshot").status == 200, "a snapshot with the zone")
-    node.stop().program = previous_release
-    node.start(*flags).execute(INSERT)
-    assert node.query(ROWS) == [[IN_UTC], [local]]
-
 
 # --- invalid zones --------------------------------------------------------------------------
 

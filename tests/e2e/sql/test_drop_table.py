@@ -148,32 +148,3 @@ def test_a_rebuild_keeps_the_references_of_children(node):
         assert node.query("SELECT \"table\", (SELECT count(*) FROM c) FROM pragma_foreign_key_list('c')") == [["p", 3]]
     node.execute(ON, *WAYS["rename first"][:3])
     assert node.query("SELECT \"table\" FROM pragma_foreign_key_list('c')") == [["old"]]
-
-
-@pytest.mark.exhaustive
-def test_the_log_of_the_previous_release_replays_its_cascade(node, previous_release):
-    current, node.program = node.program, previous_release
-    reset(node.start("-fk"))
-    node.execute("DELETE FROM d", DROP)
-    node.kill().program = current
-    assert node.start().query("SELECT * FROM c") == []
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("leader", ["old", "new"])
-def test_libsql_refuses_a_cascade_until_the_upgrade_is_finished(cluster, previous_release, leader):
-    old, new = cluster.nodes = [cluster.make_node("1"), cluster.make_node("2")]
-    old.program = previous_release
-    old.start("-fk")
-    new.start("-fk", "-join", f"127.0.0.1:{old.raft}")
-    cluster.wait_voters(2)
-    if leader == "new":
-        assert old.post("/leader?wait", {"id": new.id}).status == 200
-    reset(new)
-    assert Stream(new)(DROP, transaction(DROP)) == ["SQLITE_MISUSE", ["ok", "SQLITE_MISUSE", None, "ok"]]
-    s = Stream(new)
-    for s.node, sql in zip([new, old] * 4, [OFF, "BEGIN", *REBUILD, "COMMIT"], strict=False):
-        assert s(sql) == ["ok"]
-    assert cluster.wait_same(CHILDREN) == KEPT
-    new.execute("DELETE FROM d", DROP)
-    assert cluster.wait_same("SELECT count(*) FROM c") == [[0]]

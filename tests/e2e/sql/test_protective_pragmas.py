@@ -104,29 +104,7 @@ def test_a_connection_can_only_make_secure_delete_stricter(node):
 
 
 @pytest.mark.exhaustive
-def test_secure_delete_reaches_every_node_and_ends_with_a_rolling_rollback(cluster, previous_release):
-    leader, old = cluster.start(3).leader(), cluster.follower()
+def test_secure_delete_reaches_every_node(cluster):
+    leader, follower = cluster.start(3).leader(), cluster.follower()
     wait_until(lambda: leader.execute(SECURE + "=ON") and leader.one(SECURE) == 1, "the setting")
-    assert not backup_keeps_deleted_rows(leader, old)
-    for node in cluster.nodes:
-        assert node.post("/snapshot").status == 200
-    old.stop().program = previous_release
-    old.start()
-    wait_until(lambda: leader.get("/status").json["store"]["rules"]["in_use"] == 23, "the older version")
-    leader.execute(SECURE + "=ON")
-    tx = leader.post("/db/request?tx", ["BEGIN", "INSERT INTO t VALUES(1)"]).json["tx"]
-    assert "error" not in leader.post("/db/request?tx=" + tx, ["COMMIT"]).text
-    assert cluster.wait_same("SELECT * FROM t") == [[1]]
-    assert leader.one(SECURE) == 0 and "secure_delete has ended" in leader.log()
-
-
-@pytest.mark.exhaustive
-def test_the_previous_release_opens_a_directory_with_secure_delete(node, previous_release):
-    node.start().execute("CREATE TABLE t AS SELECT 1", "PRAGMA recursive_triggers=ON")
-    node.execute(SECURE + "=ON")
-    assert node.post("/snapshot").status == 200
-    current, node.stop().program = node.program, previous_release
-    assert node.start().query("SELECT * FROM t, pragma_recursive_triggers") == [[1, 1]]
-    node.execute(SECURE + "=ON")
-    node.kill().program = current
-    assert node.start().one(SECURE) == 0
+    assert not backup_keeps_deleted_rows(leader, follower)

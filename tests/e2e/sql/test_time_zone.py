@@ -166,18 +166,6 @@ def test_a_node_with_another_zone_is_refused(node, make_node, other):
     assert_refused(node.start(TOKYO), make_node("2"), f"-time-zone={other}", "Asia/Tokyo", other)
 
 
-@pytest.mark.exhaustive
-def test_an_upgrade_may_add_the_zone_and_a_rollback_keeps_it(node, previous_release):
-    node.program = previous_release
-    node.start().execute(TABLE, "INSERT INTO t(v) VALUES(1)")
-    node.kill().program = RQLITED
-    node.start(TOKYO).execute("INSERT INTO t(v) VALUES(2)")
-    assert node.post("/snapshot").status == 200
-    node.stop().program = previous_release
-    node.start().execute("INSERT INTO t(v) VALUES(3)")
-    assert node.query("SELECT local FROM t") == [[IN_UTC], [IN_TOKYO], [IN_TOKYO]]
-
-
 def test_an_adoption_replays_rqlites_log_in_the_zone(node):
     write_log(node, V10, command(TABLE), command("INSERT INTO t(v) VALUES(1)"))
     write_file(node, TABLE, f"INSERT INTO t VALUES(1, '{IN_TOKYO}')")

@@ -88,11 +88,3 @@ def test_a_queued_request_reports_a_temp_table_that_hides_a_real_one(table):
 def test_the_refusal_spares_the_steps_that_migrate_never_awaits(table):
     assert Stream(table)("PRAGMA foreign_keys=off", "PRAGMA user_version=1", COPY, "PRAGMA foreign_keys=on", CLOSE) == [
         "ok", "SQLITE_MISUSE", "SQLITE_MISUSE", "ok", "ok"]
-
-
-@pytest.mark.exhaustive
-def test_the_log_of_the_previous_release_replays_such_a_request(node, previous_release):
-    current, node.program = node.program, previous_release
-    node.start().execute("CREATE TABLE p(a)", WRITE, "CREATE TEMP TABLE p(a)", params="?transaction")
-    node.kill().program = current
-    assert node.start().query("SELECT * FROM p") == [[2]]

@@ -8,7 +8,6 @@ import pytest
 from chaos import SEED
 from conftest import wait_until
 from test_history import Backup
-from test_old_build import NEW, add, lead
 from test_transactions import TABLE, begin
 
 SMALL = ["-tx-max-memory", str(16 << 20)]  # a sixteenth of the default
@@ -124,24 +123,3 @@ def test_a_restart_and_a_restore_give_the_rows_of_sqlite(node, directory):
     begin(node, *sent[:-5]).commit(*sent[-5:])
     assert wait_until(lambda: backup.try_restore()[1], "the transaction's backup") == expected
     assert dict(node.kill().start().query("SELECT * FROM t")) == expected
-
-
-@pytest.mark.exhaustive
-def test_transactions_commit_throughout_an_upgrade(previous_release, cluster):
-    old = add(cluster, previous_release)
-    new = add(cluster, NEW, via=old)
-    add(cluster, NEW, via=old)
-    old.execute(TABLE)
-    batch = [["INSERT INTO t(v) VALUES (?)", i] for i in range(10)]
-    for done, leader in enumerate([old, new], 1):
-        lead(cluster, leader)
-        begin(leader, *batch).commit()
-        old.wait_rows("SELECT sum(v) FROM t", [[45 * done]])
-    tx = begin(new, *batch)
-    old.kill().program = NEW
-    old.start()
-    tx.run(*batch)
-    tx.commit()
-    begin(new, *batch).commit()
-    for node in cluster.nodes:
-        node.wait_rows("SELECT count(*), sum(v) FROM t", [[50, 225]])

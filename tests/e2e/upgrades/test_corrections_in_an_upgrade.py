@@ -102,15 +102,3 @@ def test_replicas_stay_equal_through_an_upgrade_and_a_rolling_rollback(cluster, 
     lead(cluster, old if leader == "old" else new)
     write_and_compare(cluster, new, "returned_", newest(old), may_repair=[old])
     assert stored_right(old, "upgraded_") == set(CASES)
-
-
-def test_a_single_node_returns_to_the_release_after_a_snapshot(node, previous_release):
-    write_all(node.start(), "")
-    expected = contents(backup(node))
-    node.kill().program = previous_release
-    assert node.launch().wait_end() == 1 and "holds writes of a newer version" in node.log()
-    node.program = RQLITED
-    assert node.start().post("/snapshot").status in (200, 204)
-    node.stop().program = previous_release
-    assert contents(backup(node.start())) == expected
-    assert node.one("PRAGMA integrity_check") == "ok"

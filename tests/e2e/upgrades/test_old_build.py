@@ -74,8 +74,7 @@ def check_equal(cluster, may_repair=()):
         assert node.one("PRAGMA integrity_check", params="?level=none") == "ok"
         with open(node.log_path, encoding="utf-8", errors="replace") as log:  # of all its runs
             # The messages of a repair. A snapshot that fails at a stop during a long write has similar ones.
-            repairs = ("is rebuilt", "has been rebuilt", "requests a snapshot from the leader",
-                       "is made anew", "has been made anew", "asks the leader for a snapshot")  # as v1.7.0 words them
+            repairs = ("is rebuilt", "has been rebuilt", "requests a snapshot from the leader")
             found = [line for line in log if any(text in line for text in repairs)]
         # A snapshot that arrives during a long write causes a rebuild too, without any divergence.
         overtaken = [line for line in found if "during the long write" in line]

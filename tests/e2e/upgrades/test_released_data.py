@@ -6,13 +6,15 @@ from pathlib import Path
 
 import pytest
 
+import released_requests
 import released_roles
 import releases
 import test_old_data
 import version17
 import version20
 from conftest import run, wait_until
-from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, files, released_binary, rows, since, unpack
+from followers import Stream
+from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, TWELFTH, files, released_binary, rows, since, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -37,7 +39,7 @@ def check_survives_restarts(node):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("*-killed-memory", "64a59647-*")
+@pytest.mark.exhaustive("*-killed-memory", "3d325e01-*")
 @pytest.mark.quick("71987386-clean-memory")
 @pytest.mark.parametrize("kind", MODES)
 @pytest.mark.parametrize("release, end", [(FIRST, "clean"), *itertools.product(since(SECOND), ["clean", "killed"])])
@@ -69,7 +71,7 @@ def test_zstandard_entries_are_replayed_after_a_kill(node, directory, release, k
     assert rows(node.start(*MODES[kind]))["documents"] == expected
 
 
-@pytest.mark.soak("6291d62c", "86b68da1")
+@pytest.mark.soak("6291d62c", "86b68da1", "64a59647")
 @pytest.mark.parametrize("release", since(EIGHTH))
 def test_a_copied_directory_with_a_page_list_opens_unchanged(node, directory, release):
     """The list names another inode, so the file is rebuilt. test_page_list.py has the upgrade in place."""
@@ -85,6 +87,24 @@ def test_logged_writes_keep_their_time_zone_without_the_flag(node, directory, re
     assert {local for _, _, local in expected["dates"]} == {"2026-07-02 08:30:00"}
     assert rows(node.start()) == expected
     check_survives_restarts(node)
+
+
+@pytest.mark.parametrize("release", since(TWELFTH))
+def test_a_limited_users_writes_and_a_subscribers_position_keep_their_meaning(node, directory, release):
+    expected = open_fixture(node, directory, f"{release}-permissions")
+    assert node.start().query(released_requests.COUNTS) == expected["counts"]
+    assert node.one("PRAGMA secure_delete") == 1
+    with Stream(node, headers={"Last-Event-ID": expected["position"]}) as stream:
+        assert [stream.next().data for _ in expected["changes"]] == expected["changes"]
+        node.execute("INSERT INTO app_t VALUES('upgraded')")
+        assert "upgraded" in str(stream.next().data)
+
+
+@pytest.mark.exhaustive
+def test_requests_that_version_24_changes_replay_as_they_ran(node, directory):
+    expected = open_fixture(node, directory, f"{ELEVENTH}-version-23")
+    node.start("-fk")
+    assert {table: node.query(f"SELECT * FROM main.{table}") for table in expected} == expected
 
 
 def test_a_tail_that_the_second_release_replayed_keeps_those_results(node, directory):
@@ -155,7 +175,7 @@ def test_an_incremental_backup_is_restored(node, directory, release):
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("64a59647")
+@pytest.mark.exhaustive("3d325e01")
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_encrypted_backups_are_restored(make_node, directory, release):
     expected = unpack(f"{release}-encrypted", directory)
@@ -169,7 +189,7 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
 
 
 @pytest.mark.soak
-@pytest.mark.quick("64a59647")
+@pytest.mark.quick("3d325e01")
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, directory, release):
     def lease(node):

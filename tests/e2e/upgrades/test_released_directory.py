@@ -16,7 +16,7 @@ def set_aside(host):
     return [path for path in host.directory.rglob("*") if "set-aside" in str(path.relative_to(host.directory))]
 
 
-@pytest.mark.quick("64a59647-killed-standby")
+@pytest.mark.quick("3d325e01-killed-standby")
 @pytest.mark.soak("*-owner", "*-new", "*-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])

@@ -10,7 +10,7 @@ from releases import FIFTH, since
 
 @pytest.mark.soak
 @pytest.mark.exhaustive("*-killed-owner")
-@pytest.mark.quick("64a59647-clean-standby")
+@pytest.mark.quick("3d325e01-clean-standby")
 @pytest.mark.parametrize("role", ["owner", "standby", "new"])
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", since(FIFTH))
@@ -28,7 +28,7 @@ def test_a_host_takes_over_the_pages_of_a_release(empty_site, node, release, end
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("64a59647-clean")
+@pytest.mark.exhaustive("3d325e01-clean")
 @pytest.mark.parametrize("end", ["clean", "killed"])
 @pytest.mark.parametrize("release", since(FIFTH))
 def test_the_owner_of_a_release_reuses_its_files(empty_site, node, release, end):

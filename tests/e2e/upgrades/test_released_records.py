@@ -30,7 +30,7 @@ def unpack(release, site, node, data):
     return expected, host
 
 
-@pytest.mark.soak("6291d62c", "86b68da1", "a70785c4")
+@pytest.mark.soak("6291d62c", "86b68da1", "a70785c4", "64a59647")
 def test_the_history_of_owners_continues(empty_site, node, release):
     expected, host = unpack(release, empty_site, node, "1")
     assert len(expected["history"]) == 3 and status(empty_site)["history"] == expected["history"]

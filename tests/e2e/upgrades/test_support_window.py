@@ -109,7 +109,6 @@ def test_the_first_write_of_an_old_cluster_with_a_member_down_has_a_supported_ve
     write_first(cluster[1], "CREATE TABLE first(a)")
     assert OLDEST_WRITE <= logged_version(cluster[1], "CREATE TABLE first") <= OLDEST_PEER
     check_rows(cluster.nodes[:2], expected)
-    assert rules(cluster.leader())["held_back_by"] == "3"
 
 
 @pytest.mark.exhaustive

@@ -7,9 +7,10 @@ import pytest
 
 import peer as p
 from conftest import wait_until
-from releases import OLDEST_PEER
+from releases import NEWEST, OLDEST_PEER
 
 MADE = "CREATE TABLE t(a)"
+needs_two_versions = pytest.mark.skipif(OLDEST_PEER == NEWEST, reason="every peer that this build accepts has its state machine version")
 
 
 def rules(node):
@@ -44,6 +45,7 @@ def greet_as(gone, leader, version, software="v1"):
 
 
 @pytest.mark.exhaustive
+@needs_two_versions
 def test_e7_entries_follow_the_newest_rules_that_all_members_know(cluster):
     """An older version would come to other data with them, or stop."""
     cluster.start(3)
@@ -60,6 +62,7 @@ def test_e7_entries_follow_the_newest_rules_that_all_members_know(cluster):
     assert all(n.alive() for n in cluster.nodes)
 
 
+@needs_two_versions
 def test_e7_a_read_only_node_lowers_no_rules(cluster):
     """Nor for a later leader, which has never met it."""
     cluster.start(1)

@@ -1,4 +1,4 @@
-// The npm package against faults between it and a node. OLD_URL is a node of the previous release in the same cluster.
+// The npm package against faults between it and a node.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -8,7 +8,7 @@ import { after, beforeEach, test } from "node:test";
 import { createClient } from "@libsql/client";
 import { failoverFetch } from "rqlited";
 
-const { DATABASE_URL: node, OLD_URL: old, CLOSED_URL: closed } = process.env;
+const { DATABASE_URL: node, CLOSED_URL: closed } = process.env;
 const insert = "INSERT INTO t VALUES (1)";
 const connect = (nodes, options) => createClient({ url: "http://rqlited", fetch: failoverFetch(nodes, options) });
 const direct = createClient({ url: node });
@@ -67,14 +67,6 @@ test("a request that no key covers runs, but is not repeated", async () => {
   const script = `${insert}; BEGIN; ${insert}; COMMIT`;
   await connect([closed, node]).executeMultiple(script);
   await assert.rejects(connect([await relay(node), node]).executeMultiple(script), { code: "SQLITE_IOERR" });
-  assert.equal(await count(), 4);
-});
-
-test("a node of the previous release gets neither a repeat nor a write that is repeated later", async () => {
-  await connect([old]).execute({ sql: "INSERT INTO t VALUES (?)", args: ["x".repeat(3e6)] });
-  await assert.rejects(connect([await relay(old), node]).execute(insert), { code: "SQLITE_IOERR" });
-  await connect([await relay(node), old, node]).execute(insert);
-  await assert.rejects(connect([await relay(node), old], { retryTimeout: 100 }).execute(insert), { code: "SQLITE_IOERR" });
   assert.equal(await count(), 4);
 });
 
