@@ -62,13 +62,14 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run test jdbc install-jdbc test-jdbc bench-jdbc test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run frozen build/frozen/% test jdbc install-jdbc test-jdbc bench-jdbc test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 BUILDS    := $(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all))
 include deploy/build/system.mk
 ifneq ($(BUILDS),)
 include build/sqlite/found.mk
 endif
 include deploy/build/sqlite.mk
+include deploy/build/frozen.mk
 
 # --- modules, lowest first: each may use only earlier ones of its program (tests/lib/check-includes) ---
 MODULES := core/base \
@@ -106,9 +107,10 @@ all: $(SQLITE_LIB) $(BINARIES) ## build build/bin/rqlited, rqlite, rqbench and r
 	$(if $(strip $(LEFT_OUT)),@printf 'This build leaves out %s.\n' $(LEFT_OUT))
 
 # Only a failure of the server's own build prevents the node.
+RUN_FLAGS = --no-print-directory $(PARALLEL) $(if $(ARGS),,FROZEN='$(FROZEN_OF_RUN)')
 run: ## install dependencies, build, start a node (ARGS="flags and data dir", default ./data)
 	@bash deploy/build/install-packages $(PACKAGES) || echo 'continuing with what is installed' >&2
-	@$(MAKE) --no-print-directory $(PARALLEL) all || { $(MAKE) --no-print-directory $(PARALLEL) $(BIN)/rqlited && \
+	@$(MAKE) $(RUN_FLAGS) all || { $(MAKE) $(RUN_FLAGS) $(BIN)/rqlited && \
 	    echo 'WARNING: the server was built, but another part failed (see above)' >&2; }
 	@exec $(BIN)/rqlited $(if $(ARGS),$(ARGS),data)
 
@@ -174,7 +176,7 @@ CLI_ARCHIVES  = $(call ARCHIVES,core/base $(filter cli%,$(MODULES)) llhttp)
 LINK = $(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(VARIANT)) -pie $(LDFLAGS) -o $@ \
     $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group
 
-$(BIN)/rqlited: $(BUILD)/core/server/main.o $(NODE_ARCHIVES) ; $(LINK) $(NODE_LIBS)
+$(BIN)/rqlited: $(BUILD)/core/server/main.o $(NODE_ARCHIVES) $(FROZEN_LINKED) ; $(LINK) $(NODE_LIBS)
 $(BIN)/rqlite: $(BUILD)/cli/shell/rqlite.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIBS)
 $(BIN)/rqbench: $(BUILD)/cli/bench/rqbench.o $(CLI_ARCHIVES) ; $(LINK) $(CLI_LIBS)
 

@@ -22,7 +22,7 @@ DIST_HEADERS  := libprotobuf-c-dev libevent-dev libnghttp2-dev libjansson-dev li
 dist: dist-binary dist-source ## build the archive for ARCH (amd64 or arm64), the source archive and checksums in build/dist
 	@cd $(DIST) && sha256sum rqlited-$(VERSION)-*.tar.gz > SHA256SUMS
 
-dist-source: sqlite-source
+dist-source: sqlite-source $(FROZEN_ALL:%=build/frozen/%/sqlite/sqlite3.c)
 	$(call say,TAR,$(DIST)/rqlited-$(VERSION)-source.tar.gz)bash deploy/build/pack-source $(DIST) rqlited-$(VERSION) $(COMMIT) $(SQLITE_SRC)
 
 dist-possible:
@@ -40,7 +40,8 @@ dist-binary: dist-possible $(DIST_SYSROOT)/unpacked
 	@bash deploy/build/install-packages gcc-$(subst _,-,$(TRIPLET)) libc6-dev-$(ARCH)-cross
 	+@PKG_CONFIG_SYSROOT_DIR=$(DIST_SYSROOT) PKG_CONFIG_LIBDIR=$(DIST_SYSROOT)/usr/lib/$(TRIPLET)/pkgconfig \
 	    $(MAKE) --no-print-directory $(PARALLEL) VARIANT=cross CC=$(TRIPLET)-gcc AR=$(TRIPLET)-ar \
-	    BUILD=$(DIST_WORK)/objects PIC=$(DIST_WORK)/pic SQLITE_OUT=$(DIST_WORK)/sqlite RUN_BUNDLE=$(DIST_WORK)/bundle \
+	    BUILD=$(DIST_WORK)/objects PIC=$(DIST_WORK)/pic SQLITE_OUT=$(DIST_WORK)/sqlite FROZEN_OUT=$(DIST_WORK)/frozen \
+	    RUN_BUNDLE=$(DIST_WORK)/bundle \
 	    EXTRA_FLAGS='$(addprefix -isystem $(DIST_SYSROOT)/usr/include,/ /$(TRIPLET))' \
 	    LDFLAGS='-L$(DIST_SYSROOT)/usr/lib/$(TRIPLET) $(LDFLAGS)' LIBRARY_ROOT=$(DIST_SYSROOT) $(DIST)/$(DIST_NAME).tar.gz
 endif
@@ -56,7 +57,7 @@ DIST_LINK = $(call say,LD,$@)mkdir -p $(@D); $(CC) $(FLAGS) $(CFLAGS) $(LINK_$(V
 # libevent and libcrypt call arc4random(), which glibc has only since 2.36. The rest of libbsd would replace functions of glibc.
 $(DIST_WORK)/arc4random.o: $(LIBRARY_ROOT)/usr/lib/$(TRIPLET)/libbsd.a
 	@mkdir -p $(@D); $(AR) p $< $(@F) > $@
-$(DIST_WORK)/rqlited: $(BUILD)/core/server/main.o $(SQLITE_LIB) $(NODE_ARCHIVES) $(DIST_WORK)/arc4random.o deploy/build/dist.mk
+$(DIST_WORK)/rqlited: $(BUILD)/core/server/main.o $(SQLITE_LIB) $(NODE_ARCHIVES) $(FROZEN_LINKED) $(DIST_WORK)/arc4random.o deploy/build/dist.mk
 	$(call DIST_LINK,$(filter-out -lm,$(filter -l%,$(NODE_LIBS))))
 $(DIST_WORK)/rqlite: $(BUILD)/cli/shell/rqlite.o $(CLI_ARCHIVES) $(DIST_WORK)/libcurl.so
 	$(call DIST_LINK,$(call RUN_STATIC,jansson libedit zlib) -lmd,$(filter %.so,$^))

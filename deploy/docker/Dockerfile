@@ -1,6 +1,6 @@
 # The image: `make image`, or `docker build -f deploy/docker/Dockerfile -t rqlited .` at the top of the tree.
 #
-# What changes seldom comes first: the compiler, SQLite, our sources, the commit.  Each is a layer that later builds reuse.
+# What changes seldom comes first: the compiler, the frozen programs, SQLite, our sources, the commit.  Each is a layer that later builds reuse.
 
 # What a build may or may not come with, in a form that COPY always finds.
 FROM debian:12-slim AS given
@@ -18,12 +18,15 @@ COPY gateway/grpc/build.mk gateway/grpc/
 COPY deploy/build deploy/build
 RUN make deps deps-pgo
 
+COPY deploy/frozen deploy/frozen
+COPY --from=given /context/build/image /sqlite
+# /sqlite is empty, or holds the words of SQLITE_SRC.
+RUN make -j"$(nproc)" frozen SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1 | sort | xargs)"
+
 COPY core/base/bytes.h core/base/sip.h core/base/
 COPY core/db/sql/access.h core/db/sql/avoid.h core/db/sql/cache_growth.h core/db/sql/collect.h core/db/sql/corrections.h core/db/sql/cost.h core/db/sql/descriptor.h core/db/sql/drop.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/footprint.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/scan_hint.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
-COPY --from=given /context/build/image /sqlite
-# /sqlite is empty, or holds SQLITE_SRC.
-RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1)"
+RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1 | sort | xargs)"
 COPY deploy/docker/make-extensions deploy/docker/get-extensions deploy/docker/extensions.txt deploy/docker/
 RUN bash deploy/docker/make-extensions build/sqlite /extensions
 ARG PYPI_EXTENSIONS=1
