@@ -82,12 +82,13 @@ SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=serve_propose,--wrap=lease_submit,--wrap=views_new,--wrap=transactions_new
 SIM_WRAP += -Wl,--wrap=sem_wait,--wrap=verdict_table_poll,--wrap=verdict_table_init,--wrap=schedule_new,--wrap=peers_send,--wrap=peers_rules,--wrap=clock_coarse_ms
 SIM_WRAP += -Wl,--wrap=sqlite3_get_table,--wrap=sqlite3_free_table,--wrap=seal_agree,--wrap=wal_open,--wrap=admission_next,--wrap=applier_took_us
+SIM_WRAP += -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)
 	$(LINK) $(SIM_WRAP) $(NODE_LIBS)
 
 # The same around code that makes mistakes on purpose, to see that they are noticed.
 MUTANT_SRC := tests/sim/mutants.c core/cluster/router/forward.c core/db/sql/gate.c core/db/sql/verdict_table.c $(wildcard core/raft/consensus/*.c) core/fsm/apply/applier.c core/fsm/apply/once.c core/db/engine/exec_replay.c core/db/engine/step.c core/node/repair/heal.c core/node/duties/verdicts.c core/node/duties/placement.c core/node/runtime/ports.c core/node/snapshotter/snapshot_take.c core/node/startup/identity.c core/node/standing/removals.c $(addprefix core/node/replica/,walworker.c member.c holder.c) $(addprefix core/node/serve/,leased.c members.c transact.c)
-MUTANT_SRC += core/cluster/router/callers.c core/fsm/transaction/refresh.c core/node/duties/handover.c
+MUTANT_SRC += core/cluster/router/callers.c core/fsm/transaction/refresh.c core/node/duties/handover.c core/node/duties/succession.c core/node/runtime/open.c
 $(BUILD)/mutants/%.o: FLAGS += -DRAFT_MUTATIONS
 $(BUILD)/mutants/%.o: %.c | $(GENERATED)
 	@mkdir -p $(@D)

@@ -12,6 +12,8 @@
 #ifndef CORE_SERVER_ADOPTION_H
 #define CORE_SERVER_ADOPTION_H
 
+#include <stdbool.h>
+
 #include "core/base/err.h"
 
 struct adoption;
@@ -22,6 +24,9 @@ struct server;
 /* Before server_take_data_dir(). Does nothing to a directory that was never rqlite's. opt is the
  * server's; an adopted directory sets its storage mode unless the command line does. */
 MUST_USE enum err adoption_run(struct server *s, struct options *opt, struct why *why);
+
+/* Whether an adoption was interrupted after its fence. */
+bool adoption_is_unfinished(const char *dir);
 
 /* Before the gateway starts: adds the adoption's state to its responses, if there is any. */
 void adoption_adapt_gateway(struct server *s, struct gateway_options *o);

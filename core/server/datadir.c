@@ -435,6 +435,18 @@ enum err datadir_open(struct datadir *d, const char *path, struct why *why)
     return e;
 }
 
+bool datadir_needs_predecessor(const char *path, bool if_new, bool skips_entry)
+{
+    struct datadir d = {.path = (char *)(uintptr_t)path};
+
+    if (datadir_exists_in(path, "raft.db") || datadir_read_format(&d, NULL)) return false;
+    const unsigned format = datadir_format_in_use(&d);
+
+    if (format == 0) return if_new;
+    return upgrade_needs_predecessor(
+        path, format, skips_entry || datadir_exists_in(path, "raft/peers.json"));
+}
+
 bool datadir_has_stray_peers(const struct datadir *d)
 {
     return datadir_exists_in(d->path, "peers.json");

@@ -63,6 +63,10 @@ MUST_USE enum err datadir_check_database(const struct datadir *d, const char *pa
 MUST_USE enum err datadir_take_database(struct datadir *d, const char *path,
                                         struct why *why);
 
+/* Changes no file. Whether the directory belongs to the program for an earlier SQLite; if_new is
+ * the answer for a new one. */
+bool datadir_needs_predecessor(const char *path, bool if_new, bool skips_entry);
+
 /* Is there a peers.json beside raft/, instead of in it? */
 bool datadir_has_stray_peers(const struct datadir *d);
 

@@ -6,6 +6,7 @@
 
 #include "core/base/logger.h"
 #include "core/base/zone.h"
+#include "core/db/engine/db.h"
 #include "core/db/sql/local_time.h"
 #include "core/net/tls/tls.h"
 #include "core/server/adoption.h"
@@ -57,6 +58,16 @@ static enum err program_sample_zone(struct options *opt, struct zone *zone,
     return e;
 }
 
+/* An adoption that an earlier release has begun is completed first, since it only renames files. */
+static bool program_declines(const struct options *opt,
+                             const struct program_caller *caller)
+{
+    return caller->predecessor && !adoption_is_unfinished(opt->data_dir) &&
+           datadir_needs_predecessor(opt->data_dir,
+                                     opt->keep_sqlite && !caller->successor,
+                                     opt->skip_entry != 0);
+}
+
 int program_main(int argc, char **argv, const struct program_caller *caller)
 {
     const char *const *args = (const char *const *)argv;
@@ -75,7 +86,18 @@ int program_main(int argc, char **argv, const struct program_caller *caller)
     if (argc == 3 && strcmp(args[1], "revert") == 0 && *args[2] != '-')
         return adoption_revert(args[2]);
     options_end_init(&end);
-    if (options_parse(&opt, argc, args, &end)) return program_say_instead(&end);
+    if (options_parse(&opt, argc, args, &end)) {
+        /* The successor has accepted it. Ignoring a flag could drop a protection. */
+        if (caller->successor)
+            buf_printf(
+                &end.err,
+                "This node runs SQLite %s until its cluster has switched. Add flags "
+                "that are new in this release after the switch "
+                "(docs/guides/upgrades.md).\n",
+                db_sqlite_version());
+        return program_say_instead(&end);
+    }
+    if (program_declines(&opt, caller)) return PROGRAM_DECLINED;
 
     if (opt.skip_entry) {
         e = server_skip_entry(&opt, &why);
@@ -86,13 +108,17 @@ int program_main(int argc, char **argv, const struct program_caller *caller)
         program_log_fatal(why.text, opt.log_format);
         return 1;
     }
-    e = server_begin(&server, &opt, args, &why);
+    e = server_begin(&server, &opt, args, caller, &why);
     if (!e) e = server_load_certificates(&server, &why);
     if (!e) e = server_plan_backups(&server, &why);
     if (!e) e = server_plan_capture(&server, &why);
     if (!e) e = server_plan_telemetry(&server, &why);
     if (!e) e = server_open_discovery(&server, &why);
     if (!e) e = adoption_run(&server, &opt, &why);
+    if (!e && program_declines(&opt, caller)) {
+        server.switches = true;
+        e = ERR_CANCELLED;
+    }
     if (!e) e = server_take_data_dir(&server, &why);
     if (!e) e = server_listen_peers(&server, &why);
     if (!e) e = server_open_auth(&server, &why);
@@ -103,13 +129,21 @@ int program_main(int argc, char **argv, const struct program_caller *caller)
     if (!e) e = server_start_chores(&server, &why);
     if (!e) e = server_start_telemetry(&server, &why);
     if (!e) e = server_run(&server, &why); /* until SIGTERM */
-    if (!e) e = server_leave(&server, &why);
-    if (e == ERR_CANCELLED) e = ERR_OK; /* a signal during the start */
+    if (!e && !server.switches) e = server_leave(&server, &why);
+    const bool switches =
+        server.switches && !server.failed && server_prepare_switch(&server);
+
+    /* The former is a signal during the start. */
+    if (e == ERR_CANCELLED || (server.switches && !server.failed)) e = ERR_OK;
     signals_set_failure(server.signals, e ? why.text : NULL);
     ended = server_close(&server); /* the reverse order; safe on a half-open server */
     if (e)
         program_log_fatal(why.text,
                           opt.log_format); /* the last line is what people look at */
+    if (switches) {
+        server_pass_port(&server);
+        return PROGRAM_SWITCHED;
+    }
     if (!ended) _exit(e ? 1 : 0);
     return e ? 1 : 0;
 }

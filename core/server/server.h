@@ -29,6 +29,7 @@ struct metrics;
 struct node;
 struct options;
 struct otlp;
+struct program_caller;
 struct restorer;
 struct signals;
 struct tls;
@@ -45,10 +46,11 @@ struct comeback { /* of a node that was told to join (server_come_back()) */
 };
 
 struct server {
-    const struct options *opt; /* borrowed */
-    char *const *argv;         /* borrowed, too */
-    const char **words;        /* of the command line, to be shown; owned */
-    struct logger *logger;     /* owned, and so on */
+    const struct options *opt;           /* borrowed */
+    char *const *argv;                   /* borrowed, too */
+    const struct program_caller *caller; /* borrowed */
+    const char **words;                  /* of the command line, to be shown; owned */
+    struct logger *logger;               /* owned, and so on */
     struct metrics *metrics;
     struct signals *signals;
     struct adoption *adoption;
@@ -70,11 +72,13 @@ struct server {
     char raft_bound[128]; /* where the Raft port really is */
     struct comeback comeback;
     int raft_fd;  /* holds the Raft port until the node listens on it */
+    int http_fd;  /* listens on the HTTP port across a switch; 0 = none */
     int fatal_fd; /* readable once the node must not go on */
     bool serving; /* the start is over */
     bool http_stopped;
-    atomic_bool failed; /* the first to set it says why */
-    struct why fatal;   /* why; written before fatal_fd */
+    atomic_bool switches; /* the directory names another program, which is to follow */
+    atomic_bool failed;   /* the first to set it says why */
+    struct why fatal;     /* why; written before fatal_fd */
 };
 
 /* Instead of all that follows, with -skip-entry.  Says on stdout what it has done. */
@@ -83,7 +87,8 @@ MUST_USE enum err server_skip_entry(const struct options *opt, struct why *why);
 /* Everything that works before there is a data directory: signals, log, counters, the
  * banner. */
 MUST_USE enum err server_begin(struct server *s, const struct options *opt,
-                               const char *const *argv, struct why *why);
+                               const char *const *argv,
+                               const struct program_caller *caller, struct why *why);
 
 /* The certificates of both ports. */
 MUST_USE enum err server_load_certificates(struct server *s, struct why *why);
@@ -139,6 +144,12 @@ MUST_USE enum err server_run(struct server *s, struct why *why);
 /* Stop serving and, as the flags have it, leave the cluster or hand leadership over.  On
  * an error the shutdown goes on all the same. */
 MUST_USE enum err server_leave(struct server *s, struct why *why);
+
+/* Instead of that, if s->switches: the node stays a member, and ends its requests at once. False if
+ * a signal has come, so that the process is to exit. */
+bool server_prepare_switch(struct server *s);
+/* After server_close(): passes the HTTP port to the next program. */
+void server_pass_port(const struct server *s);
 
 /* The reverse order; safe after any step, or none.  False: some thread goes on, so nothing
  * was freed, and nothing may follow but _exit(). */

@@ -136,13 +136,23 @@ fail:
     return why ? why->code : ERR_IO;
 }
 
+void signals_interrupt(struct signals *s)
+{
+    (void)eventfd_write(s->stop_fd, 1);
+}
+
+void signals_stop(struct signals *s)
+{
+    if (!s->running) return;
+    (void)eventfd_write(s->quit_fd, 1);
+    pthread_join(s->thread, NULL);
+    s->running = false;
+}
+
 void signals_close(struct signals *s)
 {
     if (!s) return;
-    if (s->running) {
-        (void)eventfd_write(s->quit_fd, 1);
-        pthread_join(s->thread, NULL);
-    }
+    signals_stop(s);
     if (s->signal_fd >= 0) close(s->signal_fd);
     if (s->stop_fd >= 0) close(s->stop_fd);
     if (s->quit_fd >= 0) close(s->quit_fd);

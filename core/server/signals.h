@@ -37,6 +37,11 @@ void signals_started(struct signals *s);
 /* Has one arrived? */
 bool signals_received(const struct signals *s);
 
+/* Any thread: makes signals_fd() readable without a signal. */
+void signals_interrupt(struct signals *s);
+/* Later signals stay pending, also across an exec. */
+void signals_stop(struct signals *s);
+
 /* Readable, for good, once one has arrived. */
 int signals_fd(const struct signals *s);
 

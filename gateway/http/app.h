@@ -6,6 +6,8 @@
 #include "gateway/http/gateway.h"
 #include "gateway/http/http.h"
 
+enum queue_closer { QUEUE_CLOSER_STOP = 1, QUEUE_CLOSER_PAUSE = 2 };
+
 struct gateway_app_ops {
     /* Whether a request belongs to this front end, by its headers. NULL: all do. */
     bool (*claims)(const struct http_request *r);
@@ -20,9 +22,9 @@ struct gateway_app_ops {
 
     /* The threads exist but do not run yet, so timers and mail may be set up for any. */
     enum err (*start)(struct gateway_app *app, struct gateway *g, struct why *why);
-    /* Before stop(), on the stopping thread: from now on, acknowledge a request only after it
-     * is applied. Returns whether all earlier ones are applied. May be NULL. */
-    bool (*close_queue)(struct gateway_app *app);
+    /* Any thread: while any closer has closed it, acknowledge a request only after it is
+     * applied. Returns whether all earlier ones are applied. May be NULL. */
+    bool (*close_queue)(struct gateway_app *app, enum queue_closer by, bool close);
     /* On thread 0, while all threads run: start all deferred work. Must not block. */
     void (*stop)(struct gateway_app *app);
     /* After stop(), on the stopping thread: blocks while acknowledged work remains and the

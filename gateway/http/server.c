@@ -537,9 +537,9 @@ static enum err server_listener_open(struct listener **out, struct gateway_threa
 
     if (!l) return why_set(why, ERR_NOMEM, "out of memory for a listener");
     l->thread = t;
-    l->fd = -1;
+    l->fd = t->gateway->options.listen_fd ? t->gateway->options.listen_fd : -1;
     l->resume.deliver = server_on_resume;
-    e = server_bind_addr(&l->fd, addr, why);
+    e = l->fd < 0 ? server_bind_addr(&l->fd, addr, why) : ERR_OK;
     if (!e) {
         l->port = server_port_of(l->fd);
         l->event = event_new(t->base, l->fd, EV_READ | EV_PERSIST, server_on_accept, l);
@@ -868,13 +868,23 @@ static unsigned server_left_ms(uint64_t end_ms)
     return now_ms < end_ms ? (unsigned)(end_ms - now_ms) : 0;
 }
 
-bool gateway_close_queue(struct gateway *g)
+static bool server_close_queue(struct gateway *g, enum queue_closer by, bool close)
 {
     bool is_empty = true;
 
     for (struct gateway_app *a = g->options.apps; a < g->options.apps + GATEWAY_APPS; a++)
-        if (a->ops && a->ops->close_queue) is_empty &= a->ops->close_queue(a);
+        if (a->ops && a->ops->close_queue) is_empty &= a->ops->close_queue(a, by, close);
     return is_empty;
+}
+
+bool gateway_close_queue(struct gateway *g)
+{
+    return server_close_queue(g, QUEUE_CLOSER_STOP, true);
+}
+
+bool gateway_pause_queue(struct gateway *g, bool pause)
+{
+    return server_close_queue(g, QUEUE_CLOSER_PAUSE, pause);
 }
 
 void gateway_stop(struct gateway *g, unsigned grace_ms)
@@ -911,6 +921,11 @@ void gateway_free(struct gateway *g)
 void gateway_queue_as_user(struct gateway *g)
 {
     g->options.queue.as_user = true;
+}
+
+int gateway_keep_listener(const struct gateway *g)
+{
+    return g->listener->fd < 0 ? -1 : dup(g->listener->fd);
 }
 
 unsigned gateway_port(const struct gateway *g)

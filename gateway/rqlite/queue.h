@@ -25,6 +25,7 @@
 #ifndef GATEWAY_API_QUEUE_H
 #define GATEWAY_API_QUEUE_H
 
+#include "gateway/http/app.h"
 #include "core/base/doc.h"
 #include "gateway/rqlite/api.h"
 
@@ -37,7 +38,7 @@ void queue_status(const struct queue *q, struct doc *into);
 /* As start(), close_queue(), stop(), drain() and free() of app.h. */
 MUST_USE enum err queue_start(struct queue **out, struct gateway *g,
                               struct router *router, struct why *why);
-bool queue_close(struct queue *q);
+bool queue_close(struct queue *q, enum queue_closer by, bool close);
 void queue_stop(struct queue *q);
 void queue_drain(struct queue *q);
 void queue_free(struct queue *q);

@@ -382,6 +382,7 @@ static void on_chaos(struct sim *w, struct event *e)
     cancels_chaos(w);
     read_leases_chaos(w);
     handovers_chaos(w);
+    switches_chaos(w);
     sim_post(w, 500 + sim_below(w, 8 * MS), *e);
 }
 
@@ -419,6 +420,7 @@ void chaos_calm(struct sim *w)
         w->hosts[i].sync_us = 0;
     }
     settings_calm(w);
+    switches_calm(w);
     read_leases_calm(w);
     start_missing(w);
     if (!w->violation[0] && is_blank(w)) sim_bootstrap(w, true);
@@ -439,7 +441,7 @@ static bool all_agree(struct sim *w)
         const struct host *h = host_find(w, c->members[k].id);
         uint64_t its_index, its_hash;
 
-        if (!h->up || !heal_is_sound(h->heal)) return false;
+        if (!h->up || !heal_is_sound(h->heal) || switches_is_due(h)) return false;
         applier_progress(h->applier, &its_index, &its_hash);
         if (its_index != index || its_hash != hash) return false;
         if (strcmp(raft_leader(h->raft), leader->id) != 0) return false;
@@ -504,6 +506,7 @@ bool chaos_converge(struct sim *w, uint64_t within_ms)
             operator_at = UINT64_MAX;
             end = w->now + within_ms * MS;
         }
+        switches_calm(w);
         struct host *leader = sim_leader(w);
 
         start_missing(w);
@@ -634,6 +637,7 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
             power_cycle(w);
             if (!w->violation[0]) (void)chaos_converge(w, CALM_MS);
         }
+        if (switches_run(w)) return w->violation[0] == '\0';
         if (!w->violation[0] && !w->plain && rand_below(&w->recoveries, 4) == 0 &&
             disks_are_whole(w)) {
             recovery_chaos(w);

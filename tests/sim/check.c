@@ -43,6 +43,7 @@ static void check_entry(struct host *h, const struct raft_entry *e, uint64_t pre
     struct slot *at = slot_at(w, e->index);
     uint64_t content = content_of(e);
 
+    switches_check_append(h, e);
     for (size_t i = 0; i < at->n; i++) {
         if (at->known[i].term != e->term) continue;
         if (at->known[i].content != content)
@@ -545,7 +546,11 @@ enum err __wrap_applier_run(struct applier *a, struct mail *jobs, struct why *wh
     if (h == NULL) return __real_applier_run(a, jobs, why);
     whole = check_jobs(h, jobs);
     if (h->to_hurt && LIST_ITEM(jobs, struct apply_job, mail)->n > 0) disks_hurt_now(h);
+    switches_apply_on(h);
     e = __real_applier_run(a, jobs, why);
+    switches_apply_on(NULL);
+    /* The previous release stops at a barrier. */
+    if (e == ERR_UNSUPPORTED && switches_run(h->w) && !h->is_upgraded) return e;
     if (!h->up) return e; /* it ended while the turn was suspended */
     h->w->stats.abandoned += e == ERR_CLOSED;
     if (e == ERR_CLOSED && cancels_run(h->w)) return e;

@@ -203,8 +203,9 @@ static enum err open_node(struct host *h, struct why *why)
     uint64_t index, hash;
 
     if (c.defaults) use_defaults(&o);
-    enum err e = node_open(&h->node, &o, why);
+    enum err e = switches_choose_program(h, &o, why);
 
+    if (!e) e = node_open(&h->node, &o, why);
     if (!e) e = standing_move(node_standing(h->node), why);
     if (e) return e;
     if (o.keeps_log_for_members && w->seed % 2 == 0) /* as for an incremental backup */

@@ -8,6 +8,10 @@
  *     priority N P        N has this -raft-priority from its next start
  *     transactions        before the first election: create the tables for tx
  *     any-order           nodes have -write-order=any from their next start
+ *     releases            before cluster: entries name their SQLite
+ *     upgrade N, downgrade N    N, or all, restart with the new release, or the previous
+ *     barrier             wait until a leader has appended one
+ *     switching N         wait until N has recorded the switch, but not yet stopped
  *     elect N [only]      N's clock hurries until it leads; only: look no further
  *     write N [KEY]       a client writes at N, and waits; KEY is x, y, z or w
  *     read N LEVEL [KEY]  a client reads at N, and waits
@@ -314,6 +318,36 @@ static void verb_end_or_start(struct story *s)
         if (all ? h->member_of_story : strcmp(h->id, word(s, 1)) == 0) end_or_start(s, h);
     }
     pass(s, 10);
+}
+
+static void verb_releases(struct story *s)
+{
+    s->w->switches = true;
+}
+
+static void verb_upgrade(struct story *s)
+{
+    for (struct host *h = s->w->hosts; h < s->w->hosts + HOSTS; h++)
+        if (strcmp(word(s, 1), "all") == 0 ? h->member_of_story
+                                           : !strcmp(h->id, word(s, 1)))
+            switches_install(h, strcmp(word(s, 0), "upgrade") == 0);
+    pass(s, 10);
+}
+
+static void verb_barrier(struct story *s)
+{
+    for (int i = 0; i < STEP_MS * 20 && !s->w->barrier.index; i++)
+        sim_run_until(s->w, s->w->now + 50);
+    if (!s->w->barrier.index) complain(s, "there is none");
+}
+
+static void verb_switching(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    for (int i = 0; h && i < STEP_MS * 2 && !state_holds(h->node->state, NODE_CLOSED);
+         i++)
+        sim_run_until(s->w, s->w->now + MS / 2);
 }
 
 static void verb_leases(struct story *s)
@@ -767,6 +801,11 @@ static const struct {
     {"stumble", verb_stumble},
     {"lasting", verb_lasting},
     {"meters", verb_meters},
+    {"releases", verb_releases},
+    {"upgrade", verb_upgrade},
+    {"downgrade", verb_upgrade},
+    {"barrier", verb_barrier},
+    {"switching", verb_switching},
 };
 
 static void run_verb(struct story *s, char *text)

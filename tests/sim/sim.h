@@ -26,6 +26,7 @@
  *     disks.c      disks that lose what was on them, or are full
  *     handovers.c  priorities and slow disks amid other faults
  *     settings.c   nodes that are started with other settings
+ *     switches.c   upgrades, and the switch to the next SQLite
  *     splits.c     the operator resolves a divergence without a majority
  *     remedies.c   the operator follows a node's diagnosis
  *     shortcuts.c  cheap replacements for costly work at a start
@@ -136,6 +137,8 @@ struct host {
         slow_until; /* the end of its last job under entry_us, which calm cannot shorten */
     uint64_t stops_by; /* it has received SIGTERM, and exits by then; 0 = it has not */
     bool otherwise;    /* it is started with another -fk than the others */
+    bool is_upgraded, was_upgraded; /* it has a program for the next SQLite; ever */
+    bool has_switched;              /* it runs that */
     bool up, failed, member_of_story;
     bool to_hurt; /* with the next entry that is applied */
     bool noted;   /* it is down, but had power: how far its log is synced is noted */
@@ -443,8 +446,10 @@ struct sim {
     struct event *heap;
     size_t n_heap, cap_heap;
     bool cut[HOSTS][HOSTS], calm, story;
-    bool proxies_accept; /* a failed dial was accepted and closed, not refused */
-    bool plain;          /* a run that only has what Raft has to cope with */
+    bool switches;          /* a story has upgrades */
+    struct barrier barrier; /* the latest that was appended */
+    bool proxies_accept;    /* a failed dial was accepted and closed, not refused */
+    bool plain;             /* a run that only has what Raft has to cope with */
     bool forked; /* a majority may have forgotten what was committed: there may be several
                     histories, and every state is one of one of them */
     struct raft_config founders; /* as the cluster began; owned */
@@ -544,6 +549,18 @@ const char *settings_grants(const struct sim *w, uint64_t id);
 const struct zone *settings_zone(const struct sim *w, unsigned host);
 void settings_chaos(struct sim *w);
 void settings_calm(struct sim *w); /* all have the same again */
+
+/* --- switches.c ----------------------------------------------------------------- */
+
+bool switches_run(const struct sim *w);
+/* For a node that starts: sets h->has_switched, and completes o. */
+enum err switches_choose_program(struct host *h, struct node_options *o, struct why *why);
+void switches_apply_on(const struct host *h); /* whose SQLite runs; NULL: nobody's */
+void switches_install(struct host *h, bool is_upgraded); /* and restart it, if it is up */
+void switches_chaos(struct sim *w);
+void switches_calm(struct sim *w); /* repeatable */
+bool switches_is_due(const struct host *h);
+void switches_check_append(struct host *h, const struct raft_entry *e);
 
 /* --- splits.c ------------------------------------------------------------------- */
 

@@ -127,7 +127,7 @@ static enum err join_target(const struct join_options *o, const struct address *
     /* Where only the HTTP port can be reached, the old way may still lead in.  It cannot
      * say that somebody only asks again. */
     if (e && e != ERR_CANCELLED && t->http && o->told_ms == 0 &&
-        join_http_post(o, t, why) == ERR_OK)
+        !node_follow_cluster(o->asker.node) && join_http_post(o, t, why) == ERR_OK)
         e = ERR_OK;
     return e;
 }
@@ -169,6 +169,8 @@ enum err join_round(const struct join_options *o, char via[ADDRESS_URL_MAX],
                       cause.code == ERR_NO_MAJORITY ? ERR_NO_LEADER : ERR_UNREACHABLE,
                       "failed to join via node at %s: %s%s", via, cause.text, hint);
     }
+    if (o->n > 0 && node_follow_cluster(o->asker.node))
+        return why_set(why, ERR_CANCELLED, "join operation canceled");
     return why_set(why, told.code, "%s", told.text);
 }
 

@@ -636,20 +636,23 @@ static void conn_on_hello(struct conn *c, const uint8_t *body, size_t len)
 static void conn_on_proof(struct conn *c, const uint8_t *body)
 {
     const struct net_keys *k = c->net->keys;
+    struct why why;
 
     if (c->agreed.by == NET_PROOF_NONE ||
         !prove_check(body, c->agreed.key, &c->talk, c->accepted)) {
-        struct why why;
-
         why_set(&why, ERR_INVALID, "it does not know this cluster's secret");
         conn_bad_peer(c, &why);
         return;
     }
     c->peer->standing = c->agreed.standing;
     if (!c->accepted) conn_send_proof(c);
-    k->proved(k->arg, &c->peer->hello, &c->agreed);
+    const enum err e = k->proved(k->arg, &c->peer->hello, &c->agreed, &why);
+
     explicit_bzero(c->agreed.key, sizeof c->agreed.key);
-    conn_opened(c);
+    if (e)
+        conn_fail(c, e, why.text);
+    else
+        conn_opened(c);
 }
 
 static void conn_on_goaway(struct conn *c, const struct frame *f, const uint8_t *body)

@@ -84,7 +84,7 @@ struct net_agreed { /* what two nodes prove themselves with */
 
 /* Who knows the keys of a cluster; core/node/startup/keyring.h is the one. */
 struct net_keys {
-    /* Fill in proof, key, secret and directory of a hello of ours.  dialled: the address,
+    /* Fill in proof, key, secret, directory and barrier of a hello of ours.  dialled: the address,
      * or NULL. */
     void (*introduce)(void *arg, struct net_hello *mine, const char *dialled);
     /* What can be agreed with this peer?  dialled: its address if we have dialled, and
@@ -93,8 +93,9 @@ struct net_keys {
      * ERR_INVALID: it must have nothing to do with us at all. */
     enum err (*agree)(void *arg, const struct net_hello *peer, const char *dialled,
                       struct net_agreed *out, struct why *why);
-    /* It has proved it. */
-    void (*proved)(void *arg, const struct net_hello *peer, const struct net_agreed *by);
+    /* It has proved it. An error closes the connection, after this side's proof. */
+    enum err (*proved)(void *arg, const struct net_hello *peer,
+                       const struct net_agreed *by, struct why *why);
     void *arg;
 };
 

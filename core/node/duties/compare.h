@@ -9,6 +9,7 @@
 #ifndef CORE_NODE_DUTIES_COMPARE_H
 #define CORE_NODE_DUTIES_COMPARE_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct compare; /* opaque */
@@ -23,6 +24,8 @@ struct compare_options { /* all borrowed */
 
 /* Release it with free(). Returns NULL when out of memory. */
 struct compare *compare_new(const struct compare_options *o);
+/* Whether this node has yet to apply a content check. */
+bool compare_is_pending(const struct compare *c);
 /* The duty (schedule.h). */
 uint64_t compare_run(void *compare, uint64_t now_ms);
 

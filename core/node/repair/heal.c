@@ -103,6 +103,11 @@ bool heal_is_split(const struct heal *h)
     return h->split_told && heal_leads(h) && h->led_term == raft_term(h->o.raft);
 }
 
+bool heal_needs_snapshot(const struct heal *h)
+{
+    return h->repair.phase == REPAIR_REQUESTING && h->repair.is_exhausted;
+}
+
 void heal_figures(const struct heal *h, struct doc *into)
 {
     doc_add_bool(into, "healing", !heal_is_sound(h));
@@ -622,7 +627,7 @@ bool heal_may_spread(const struct heal *h, uint64_t index, uint64_t now_ms)
 
 void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms)
 {
-    snprintf(h->why, sizeof h->why, "cannot read its newest snapshot: %s", why->text);
+    snprintf(h->why, sizeof h->why, "%s", why->text);
     heal_on(h, REPAIR_ON_NO_SNAPSHOT, raft_snapshot_index(h->o.raft), now_ms);
     heal_retry_if_unreadable(h, why);
 }

@@ -77,6 +77,8 @@ bool heal_is_sound(const struct heal *h);
 const char *heal_why(const struct heal *h);
 /* The leader: the voters differ, and rebuilding has not produced a majority. */
 bool heal_is_split(const struct heal *h);
+/* Whether its own snapshot and log cannot repair it. */
+bool heal_needs_snapshot(const struct heal *h);
 /* Numbers for /metrics. */
 void heal_figures(const struct heal *h, struct doc *into);
 
@@ -109,7 +111,7 @@ void heal_heard(struct heal *h, const struct raft_message *m, uint64_t now_ms);
  * acknowledged: then it is not sound until a majority has the same data. */
 void heal_begin_trial(struct heal *h);
 bool heal_is_on_trial(const struct heal *h);
-/* The newest snapshot could not be read when the node started: the database is empty. */
+/* The node has started without a snapshot that it can continue from. why continues "this node". */
 void heal_begin_without(struct heal *h, const struct why *why, uint64_t now_ms);
 /* The log here has lost entries that are to be applied. */
 void heal_cannot_read(struct heal *h, const struct why *why, uint64_t now_ms);

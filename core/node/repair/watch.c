@@ -51,7 +51,7 @@ static void watch_describe(struct watch *w, uint64_t index)
 
     arena_init(&a, 0);
     buf_init(&b, 0);
-    if (e && e->type >= RAFT_ENTRY_APP && e->type != COMMAND_QUERY)
+    if (e && command_is_write(e->type))
         command_describe(&b, &a, e, db_statement_now(w->db));
     if (b.len == 0) buf_append_str(&b, "a write");
     if (buf_error(&b) == ERR_OK)

@@ -18,6 +18,7 @@
 #include "core/fsm/apply/skip.h"
 #include "core/net/rpc/frame.h"
 #include "core/net/rpc/loop.h"
+#include "core/node/duties/succession.h"
 #include "core/node/repair/heal.h"
 #include "core/node/repair/room.h"
 #include "core/node/replica/auto_transfer.h"
@@ -45,6 +46,7 @@ struct node {
     struct verdicts *verdicts;
     struct maintenance *maintenance;
     struct past *past;
+    struct succession *succession;
 
     /* Threads. */
     struct loop *loop;
@@ -80,7 +82,7 @@ struct node {
     struct auto_transfer transfer;
     struct watch watch;
     _Atomic uint64_t corruptions; /* detected in the database file */
-    struct why no_snapshot;       /* why the database started empty; code 0: it did not */
+    struct why no_snapshot;       /* why it needs the leader's; code 0: it does not */
     bool damaged_snapshot;
     uint64_t staged_index; /* as in struct restarted */
     uint64_t assignment;   /* of the role file, at startup */

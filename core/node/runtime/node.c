@@ -164,3 +164,8 @@ void node_progress(struct node *n, struct node_progress *out)
     out->moved = strcmp(me.addr, n->o.raft_addr) != 0 ||
                  raft_is_heir(me.directory, out->directory);
 }
+
+bool node_follow_cluster(struct node *n)
+{
+    return succession_follow_cluster(n->succession);
+}

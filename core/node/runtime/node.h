@@ -36,6 +36,9 @@ bool node_holds_data(struct node *n);
  * call into Raft. */
 void node_on_leader(struct node *n, void (*on_leader)(void *arg), void *arg);
 
+/* After a failed attempt to join: see succession_follow_cluster(). */
+bool node_follow_cluster(struct node *n);
+
 /* Start the threads. A sole voter elects itself at once. */
 MUST_USE enum err node_start(struct node *n, struct why *why);
 /* Any thread, at most once, before an orderly stop: give up the read lease, so that writes

@@ -51,7 +51,8 @@ uint64_t pace_snapshot(struct snapshots *s, bool is_awaited)
     s->pace.interval_ms = snapshots_now_ms(s) - s->pace.begun_ms;
     s->pace.begun_ms += s->pace.interval_ms;
     if (s->pace.state == PACE_PREPARED) s->pace.state = PACE_UNPREPARED;
-    const uint64_t until_ms = is_awaited ? 0 : pace_until_ms(s, WRITE_PARTS);
+    const uint64_t until_ms =
+        is_awaited || s->when.is_final ? 0 : pace_until_ms(s, WRITE_PARTS);
 
     snapshot_pace(s->o.store, until_ms);
     return until_ms;

@@ -105,6 +105,11 @@ void snapshots_free(struct snapshots *s)
     free(s);
 }
 
+bool snapshots_is_receiving(const struct snapshots *s)
+{
+    return s->receiving;
+}
+
 bool snapshots_busy(const struct snapshots *s)
 {
     return s->taking || s->folding || s->receiving;

@@ -323,6 +323,7 @@ static void keyring_introduce(void *arg, struct net_hello *mine, const char *dia
                                                                   : k->has.secret_id;
     mine->directory = m && mine->class == NET_RAFT ? m->directory : 0;
     memcpy(mine->key, k->pair.public, sizeof mine->key);
+    mine->settings.barrier = k->o.settings->barrier;
     mine->bound = k->has.bound ? k->has.bound : NET_KNOWS_BOUND;
 }
 
@@ -459,20 +460,14 @@ static enum net_proof keyring_accept_choice(const struct keyring *k,
     return good ? peer->proof : NET_PROOF_NONE;
 }
 
-static enum err keyring_agree(void *arg, const struct net_hello *peer,
-                              const char *dialled, struct net_agreed *out,
-                              struct why *why)
+static enum err keyring_agree_on_proof(struct keyring *k, const struct net_hello *peer,
+                                       const char *dialled, struct net_agreed *out,
+                                       struct why *why)
 {
-    struct keyring *k = arg;
     const struct raft_member *m = raft_config_find(k->o.members(k->o.arg), peer->node_id);
     bool found;
     enum err e;
 
-    *out = (struct net_agreed){0};
-    if (peer->node_id[0] == '\0')
-        return why_set(why, ERR_UNAUTHORIZED, "only nodes speak of consensus");
-    e = settings_fit(k->o.id, k->o.settings, peer, why);
-    if (e) return e;
     found = dialled ? m && strcmp(m->addr, dialled) == 0
                     : keyring_found(k, peer->node_id, peer->key, sizeof peer->key);
     if (dialled && found) keyring_meet(k, peer);
@@ -496,17 +491,45 @@ static enum err keyring_agree(void *arg, const struct net_hello *peer,
     return keyring_refuse(k, peer, m, dialled == NULL, why);
 }
 
-static void keyring_proved(void *arg, const struct net_hello *peer,
-                           const struct net_agreed *by)
+/* Members on both sides of a barrier exchange proofs before they part, so that the one which is
+ * behind can believe the other. */
+static enum err keyring_agree(void *arg, const struct net_hello *peer,
+                              const char *dialled, struct net_agreed *out,
+                              struct why *why)
+{
+    struct keyring *k = arg;
+
+    *out = (struct net_agreed){0};
+    if (peer->node_id[0] == '\0')
+        return why_set(why, ERR_UNAUTHORIZED, "only nodes speak of consensus");
+    const enum err misfit = settings_fit(k->o.id, k->o.settings, peer, why);
+
+    if (!misfit) return keyring_agree_on_proof(k, peer, dialled, out, why);
+    if (dialled && k->o.on_misfit) k->o.on_misfit(k->o.arg, peer);
+    if (peer->class != NET_RAFT ||
+        !settings_span_barrier(k->o.settings, &peer->settings) ||
+        keyring_agree_on_proof(k, peer, dialled, out, NULL) || out->by == NET_PROOF_NONE)
+        return misfit;
+    return ERR_OK;
+}
+
+static enum err keyring_proved(void *arg, const struct net_hello *peer,
+                               const struct net_agreed *by, struct why *why)
 {
     struct keyring *k = arg;
     bool news;
 
-    if (by->by == NET_PROOF_MET || by->secret != k->has.secret_id) return;
+    if (by->standing == NET_MEMBER && k->o.on_voter) k->o.on_voter(k->o.arg, peer);
+    if (settings_fit(k->o.id, k->o.settings, peer, why))
+        return why_set(why, ERR_NOT_READY,
+                       "one of nodes %s and %s has yet to switch its SQLite", k->o.id,
+                       peer->node_id);
+    if (by->by == NET_PROOF_MET || by->secret != k->has.secret_id) return ERR_OK;
     news = raft_config_remove(&k->has.owed, peer->node_id);
     if (by->by == NET_PROOF_SECRET) news |= raft_config_remove(&k->has.owed, ALL_VOTERS);
     if (news)
         (void)!keyring_save(k, &k->has, NULL); /* else it is seen again after a restart */
+    return ERR_OK;
 }
 
 /* --- giving and taking ------------------------------------------------------------ */

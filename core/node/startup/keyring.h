@@ -60,6 +60,10 @@ struct keyring_options { /* borrowed, all of it */
     const _Atomic uint64_t *directory; /* number of data_dir */
     /* The configuration in force. */
     const struct raft_config *(*members)(void *arg);
+    /* A voter has proved itself, perhaps across a barrier. May be NULL, as the next. */
+    void (*on_voter)(void *arg, const struct net_hello *voter);
+    /* The settings of a node that this one has dialled do not fit. */
+    void (*on_misfit)(void *arg, const struct net_hello *peer);
     void *arg;
 };
 

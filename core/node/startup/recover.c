@@ -21,6 +21,7 @@
 #include "core/node/startup/pages.h"
 #include "core/node/startup/restart.h"
 #include "core/node/startup/settings.h"
+#include "core/db/engine/variant.h"
 #include "core/db/sql/verdict_table.h"
 #include "core/fsm/apply/blame.h"
 #include "core/fsm/apply/command.h"
@@ -204,6 +205,7 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
     r->applier = d.applier;
     if (!e) e = skips_load(&r->skips, o->io, o->data_dir, why);
     if (!e) applier_skip(r->applier, &r->skips);
+    if (!e) applier_set_barrier(r->applier, o->barrier.index);
     return e;
 }
 
@@ -289,6 +291,9 @@ static enum err recover_take_entry(const struct raft_entry *e, void *arg, struct
     if (job->n == job->cap) return ERR_NOTHING; /* the rest comes with the next batch */
     blob_ref(e->payload);
     job->items[job->n++] = (struct apply_item){.entry = *e};
+    /* The cluster that goes on appends its own barrier. */
+    if (command_barrier_sqlite(e) > variant_number(db_sqlite_version()))
+        job->items[job->n - 1].entry.type = RAFT_ENTRY_NOOP;
     return ERR_OK;
 }
 

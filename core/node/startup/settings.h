@@ -49,4 +49,7 @@ MUST_USE enum err settings_know_log(const struct node_options *o, struct wal *wa
 MUST_USE enum err settings_fit(const char *me, const struct net_settings *mine,
                                const struct net_hello *peer, struct why *why);
 
+/* Pure: whether the one with the later SQLite has switched to it at a barrier. */
+bool settings_span_barrier(const struct net_settings *a, const struct net_settings *b);
+
 #endif

@@ -26,8 +26,7 @@ static enum err skip_look(const struct raft_entry *e, void *arg, struct why *why
     (void)why;
     f->term = e->term;
     f->type = e->type;
-    if (e->type >= RAFT_ENTRY_APP && e->type != COMMAND_QUERY)
-        command_describe(f->said, &f->arena, e, 0);
+    if (command_is_write(e->type)) command_describe(f->said, &f->arena, e, 0);
     return ERR_OK;
 }
 
@@ -90,7 +89,7 @@ static enum err skip(const struct node_options *o, struct restarted *r, uint64_t
     buf_printf(said, "Entry %" PRIu64 " is ", index);
     e = skip_find(&f, r, index, why);
     if (!e) e = skips_load(s, o->io, o->data_dir, why);
-    if (!e && (f.type < RAFT_ENTRY_APP || f.type == COMMAND_QUERY))
+    if (!e && !command_is_write(f.type))
         e = why_set(why, ERR_INVALID, "entry %" PRIu64 " does nothing to the database",
                     index);
     if (!e) e = skip_refuse_applied(o, r, index, why);

@@ -74,7 +74,7 @@ static void survey_write(struct survey *found, const struct record *r)
     blob_unref(entry.payload);
 }
 
-/* Entries that were truncated later count too, which errs on the safe side. */
+/* Entries that were truncated later count too, which errs on the safe side. So does a barrier. */
 static void survey_records(struct scan *scan, const struct blob *segment, uint64_t seq)
 {
     const uint32_t seed = segment_record_seed(seq);

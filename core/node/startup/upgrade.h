@@ -2,9 +2,9 @@
 /*
  * Taking over a data directory that another build wrote.
  *
- * The file "engine" names the SQLite that applies the directory's log. A build that would
- * replay a production log to different data refuses the directory, so another pin must have
- * left no write after its snapshot. Where the log must be replayed with another SQLite
+ * The file "engine" names the SQLite that applies the directory's log. An earlier pin's
+ * directory belongs to its frozen program. A later pin's is taken over in a rollback, if no write
+ * follows its snapshot. Where the log must be replayed with another SQLite
  * (format 1, evaluation builds), the original files are first copied to before-upgrade/.
  *
  * Thread: the main thread, before the node is opened.
@@ -15,13 +15,16 @@
 #include <stdbool.h>
 
 #include "core/base/err.h"
+#include "core/node/startup/engine_file.h"
 
 struct upgrade {
-    char engine[64];    /* that wrote the directory; "" for a new one */
-    unsigned from;      /* as node_options.upgraded_from */
-    bool recorded;      /* the file "engine" is intact */
-    char warning[1024]; /* for the log and /status; "" if there is none */
+    struct engine_file engine; /* inferred if it is missing; empty for a new directory */
+    char warning[1024];        /* for the log and /status; "" if there is none */
 };
+
+/* Whether a used directory belongs to the program for an earlier SQLite. replays_alone: the log
+ * is to be used without the cluster, as in a recovery. */
+bool upgrade_needs_predecessor(const char *dir, unsigned format, bool replays_alone);
 
 /* Changes no file. format is the directory's, 0 for a new one. Returns ERR_UNSUPPORTED with
  * the remedy if this build must not open it. */

@@ -33,7 +33,7 @@ static enum err written_look(const struct raft_entry *e, void *arg, struct why *
 
     (void)why;
     l->next = e->index + 1;
-    if (e->type < RAFT_ENTRY_APP || e->type == COMMAND_QUERY) return ERR_OK;
+    if (!command_is_write(e->type)) return ERR_OK;
     if (e->type != COMMAND_LOAD) return ERR_EXISTS;
     return e->index <= l->committed && written_ends_a_load(e) ? ERR_EXISTS : ERR_OK;
 }

@@ -40,7 +40,8 @@ static const struct admission_rule admission_table[NODE_ACCESSES][NODE_CONDITION
     [ACCESS_RESTORE]       = {IF(CLOSED), IF(NOT_LEADER), IF(DISOWNED)},
     [ACCESS_EXPORT]        = {IF(CLOSED), IF(DISOWNED), IF(UNSOUND)},
     [ACCESS_READY]         = {IF(DISOWNED), IF(UNSOUND), IF(DISK_FULL), IF(TURNED_AWAY),
-                              IF(RESTORING), IF(CATCHING_UP), IF(AWAITING_VOTE)},
+                              IF(RESTORING), IF(CATCHING_UP), IF(AWAITING_VOTE),
+                              IF(SWITCHING)},
 };
 /* clang-format on */
 
@@ -197,6 +198,8 @@ enum err state_explain(struct node_state *s, enum node_condition c, enum node_ac
         return why_set(why, ERR_NOT_READY,
                        "%sthe database is about to be restored from a backup",
                        a == ACCESS_READY ? "" : "store not ready: ");
+    case NODE_SWITCHING:
+        return why_set(why, ERR_NOT_READY, "the cluster is switching to its next SQLite");
     case NODE_LOST_ENTRIES:
         return why_set(why, ERR_NOT_READY,
                        "this node has lost entries of its log, and has no data to show "

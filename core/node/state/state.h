@@ -154,6 +154,7 @@ enum node_condition {
     NODE_ON_TRIAL,  /* the same: unsound until a quorum confirms it; has a reason */
     NODE_JOINING,   /* core/server */
     NODE_RESTORING, /* core/backup: the empty database awaits a backup */
+    NODE_SWITCHING, /* succession: the cluster is about to change its SQLite */
     NODE_LOST_ENTRIES, /* runtime, at startup; ends once the node has caught up */
     NODE_UNFILLED,     /* state_set_unfilled(); ends once the log is replayed */
     /* Derived when read. */

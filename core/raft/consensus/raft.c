@@ -217,6 +217,11 @@ static void raft_on_event(struct raft *r, const struct raft_event *e)
     case RAFT_PEER_EXITED: failover_on_peer_exited(r, e->u.peer); break;
     case RAFT_RECEIVING: append_on_part(r, e->u.peer); break;
     case RAFT_RELUCTANT: r->reluctant = e->u.reluctant; break;
+    case RAFT_COMMITTED:
+        if (e->u.committed.term &&
+            raft_term_of(r, e->u.committed.index) == e->u.committed.term)
+            raft_commit_to(r, e->u.committed.index);
+        break;
     case RAFT_RELEASE_READ_LEASE: read_lease_release(r); break;
     }
 }

@@ -37,11 +37,13 @@ static enum err agree(void *arg, const struct net_hello *peer, const char *diall
     return ERR_OK;
 }
 
-static void proved(void *arg, const struct net_hello *peer, const struct net_agreed *by)
+static enum err proved(void *arg, const struct net_hello *peer,
+                       const struct net_agreed *by, struct why *why)
 {
-    (void)peer;
+    (void)peer, (void)why;
     assert_int_equal(by->by, NET_PROOF_SECRET);
     ((struct keys *)arg)->proved++;
+    return ERR_OK;
 }
 
 static void keys_init(struct keys *k, const char *key)
