@@ -77,8 +77,11 @@ struct succession {
     enum readiness readiness;
     uint64_t filled_ms; /* when this node first caught up; 0: it has not */
     bool queue_is_open;
-    enum phase phase;              /* the leader's, which may be this node */
-    uint64_t term_start;           /* the index of that leader's first entry */
+    enum phase phase;    /* the leader's, which may be this node */
+    uint64_t term_start; /* the index of that leader's first entry */
+    struct {
+        uint64_t term, sent_ms;
+    } heard;                       /* the append that the phase is from */
     struct barrier announced;      /* by a voter that has switched */
     char misfit[VARIANT_NAME_MAX]; /* the SQLite of a member that has refused this node */
 
@@ -406,6 +409,10 @@ void succession_receive(void *succession, const struct raft_message *m)
     if (m->term < raft_term(s->o.raft)) return;
     if (m->type == RAFT_MSG_APPEND_REPLY) succession_note_report(s, m);
     if (m->type != RAFT_MSG_APPEND) return;
+    /* An append that a heartbeat has overtaken would open the queue again. */
+    if (m->term == s->heard.term && m->sent_ms < s->heard.sent_ms) return;
+    s->heard.term = m->term;
+    s->heard.sent_ms = m->sent_ms;
     const enum phase phase =
         m->succession <= PHASE_PREPARING ? m->succession : PHASE_NONE;
     const uint64_t now_ms = state_now_ms(s->o.state);
@@ -453,6 +460,7 @@ void succession_on_voter(struct succession *s, const struct net_hello *voter)
             return;
         if (b.index > s->announced.index) s->announced = b;
         schedule_wake(s->o.schedule, succession_run);
+        loop_settle(s->o.loop);
     } else if (b.index > own->barrier.index) {
         /* A node that joined later must name it too. After a failure, it is learnt again. */
         (void)!succession_record(s, own->sqlite, b);
