@@ -1,24 +1,49 @@
 """The npm package in clients/typescript, and the manual's other way to fail over with libSQL's drivers."""
+import base64
+import json
 import os
 import re
 import subprocess
 from pathlib import Path
 
+import certificates
 import pytest
 from conftest import PATIENCE, ROOT, die_with_us, free_ports, wait_until
 from libsql_fixtures import drizzle_load, js, run  # noqa: F401 (fixture)
 
 
-def test_faults_between_the_package_and_a_node(js, node, monkeypatch):
-    node.start()
+@pytest.fixture(params=["http", "https"])
+def flags(request, cluster, directory, monkeypatch):
+    """Those of each node. With https, the cluster's nodes and the scripts use TLS and a login."""
+    if request.param == "http":
+        return []
+    ca, users, make_node = certificates.Authority(directory), Path(directory, "users.json"), cluster.make_node
+    pair = ca.issue("node")
+    users.write_text(json.dumps([{"username": "app", "password": "secret", "perms": ["all"]}]))
+    for name, value in {"NODE_EXTRA_CA_CERTS": ca.cert, "CERTIFICATE": pair.cert, "KEY": pair.key,
+                        "AUTH_TOKEN": base64.b64encode(b"app:secret").decode()}.items():
+        monkeypatch.setenv(name, value)
+
+    def make_secure(node_id):
+        node = make_node(node_id)
+        node.context, node.login = ca.context(), "app:secret"
+        return node
+    cluster.make_node = make_secure
+    return ["-http-cert", pair.cert, "-http-key", pair.key, "-auth", str(users), "-join-as", "app"]
+
+
+@pytest.mark.parametrize("mocks", ["http1", "http2"])
+def test_faults_between_the_package_and_a_node(js, cluster, flags, mocks, monkeypatch):
+    node = cluster.start(1, *flags)[1]
     for name, port in ("DATABASE_URL", node.http), ("CLOSED_URL", free_ports(1)[0]):
-        monkeypatch.setenv(name, f"http://127.0.0.1:{port}")
+        monkeypatch.setenv(name, f"{'https' if flags else 'http'}://127.0.0.1:{port}")
+    monkeypatch.setenv("MOCKS", mocks)
     run("node", "failover.js")
 
 
 @pytest.mark.parametrize("kills", [1, pytest.param(10, marks=pytest.mark.soak)])
-def test_leader_kills_fail_only_open_transactions_and_apply_nothing_twice(js, brisk, cluster, kills):
-    leader = cluster.start(3).leader()
+def test_leader_kills_fail_only_open_transactions_and_apply_nothing_twice(js, brisk, cluster, flags, kills):
+    leader = cluster.start(3, *flags).leader()
     with drizzle_load(cluster, sorted(cluster.nodes, key=lambda node: node is not leader)) as load:
         for _ in range(kills):
             load.wait_for_progress()

@@ -1,15 +1,9 @@
 // One HTTP request to one node, and what its outcome says about the database.
+import { ExpectsTls, type Link, type Message } from "./links.js";
 
-/** A request of libSQL's HTTP protocol, in a form that can be sent more than once. */
-export interface Message {
-  method: string;
-  headers: Headers;
-  body: string | undefined;
-  signal: AbortSignal;
-}
-
-export interface Transport {
-  fetch: typeof fetch;
+export interface Node {
+  url: URL;
+  open(signal: AbortSignal): Link;
   freezeTimeout: number;
 }
 
@@ -24,7 +18,7 @@ export type Outcome =
 const TICKS = 3;
 
 /** Calls onFrozen if the node leaves a probe pending. Returns a function that stops watching. */
-function watch(node: URL, transport: Transport, onFrozen: () => void): () => void {
+function watch(node: Node, link: Link, onFrozen: () => void): () => void {
   const stopped = new AbortController();
   // Counting ticks instead of time keeps a blocked event loop from looking like a frozen node.
   let ticks = 0;
@@ -37,9 +31,10 @@ function watch(node: URL, transport: Transport, onFrozen: () => void): () => voi
       onFrozen();
     } else if (ticks === 1) {
       // A node that is shutting down refuses the probe, but still finishes its requests.
-      transport.fetch(new URL("health", node), { signal: stopped.signal }).then((response) => response.text()).then(reset, reset);
+      const probe = { method: "GET", headers: new Headers(), body: undefined, signal: stopped.signal };
+      link.fetch(new URL("health", node.url), probe).then((response) => response.text()).then(reset, reset);
     }
-  }, transport.freezeTimeout / TICKS);
+  }, node.freezeTimeout / TICKS);
   return () => {
     clearInterval(timer);
     if (ticks > 0) stopped.abort();
@@ -48,6 +43,7 @@ function watch(node: URL, transport: Transport, onFrozen: () => void): () => voi
 
 /** Whether an error of Node.js's fetch shows that no request was sent. */
 function failedToConnect(error: unknown): boolean {
+  if (error instanceof ExpectsTls) return true;
   if (error instanceof AggregateError) return error.errors.every(failedToConnect);
   if (!(error instanceof Object)) return false;
   const { syscall, code = "", cause } = error as { syscall?: string; code?: string; cause?: unknown };
@@ -83,23 +79,28 @@ function classify({ ok, status, headers }: Response, body: ArrayBuffer): Outcome
 }
 
 /** Rejects only if the message's signal aborts. */
-export async function attempt(transport: Transport, node: URL, path: string, message: Message): Promise<Outcome> {
+export async function attempt(node: Node, path: string, message: Message): Promise<Outcome> {
   message.signal.throwIfAborted();
   const controller = new AbortController();
   const abort = () => {
     controller.abort(new Error("the node does not respond"));
   };
-  const stopWatching = watch(node, transport, abort);
+  const link = node.open(controller.signal);
+  const stopWatching = watch(node, link, abort);
+  let hasResponded = false;
   message.signal.addEventListener("abort", abort);
   try {
-    const response = await transport.fetch(new URL(path, node), { ...message, signal: controller.signal });
+    const response = await link.fetch(new URL(path, node.url), { ...message, signal: controller.signal });
     // The connection can still break during the body.
-    return classify(response, await response.arrayBuffer());
+    const body = await response.arrayBuffer();
+    hasResponded = true;
+    return classify(response, body);
   } catch (error) {
     message.signal.throwIfAborted();
     return { kind: failedToConnect(error) ? "unreachable" : "unknown", reason: describe(error) };
   } finally {
     message.signal.removeEventListener("abort", abort);
     stopWatching();
+    link.release(hasResponded);
   }
 }

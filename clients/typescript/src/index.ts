@@ -1,11 +1,12 @@
-import { attempt, type Message, type Transport } from "./attempt.js";
+import { attempt, type Node } from "./attempt.js";
+import { linkOver, type Message, Pool } from "./links.js";
 
 export interface FailoverOptions {
   /** How long to retry after a request's first failure, in milliseconds. Default: 30000. */
   retryTimeout?: number;
   /** After how many milliseconds a node that does not respond to probes counts as failed. Default: 3000. */
   freezeTimeout?: number;
-  /** Sends each attempt. Default: the global `fetch`. */
+  /** Sends each attempt and probe, instead of the package's own connections. */
   fetch?: typeof fetch;
 }
 
@@ -22,8 +23,8 @@ interface Sender {
   serial: number;
 }
 
-function parseNode(node: string): URL {
-  const text = node.includes("://") ? node : `http://${node}`;
+function parseNode(node: string, protocol: string): URL {
+  const text = node.includes("://") ? node : `${protocol}//${node}`;
   const url = URL.canParse(text) ? new URL(text.replace(/\/?$/, "/")) : undefined;
   // The message does not quote the node, which may hold a password.
   if (!url || !["http:", "https:"].includes(url.protocol) || url.username || url.password || url.search) {
@@ -52,8 +53,7 @@ class Cluster {
   private readonly idleSenders: Sender[] = [];
 
   constructor(
-    private readonly nodes: readonly URL[],
-    private readonly transport: Transport,
+    private readonly nodes: readonly Node[],
     private readonly retryTimeout: number,
   ) {}
 
@@ -85,13 +85,13 @@ class Cluster {
 
     for (let tries = 1, index = this.current; ; tries++, index = (index + 1) % this.nodes.length) {
       const node = this.nodes[index];
-      let outcome = retryable && (await attempt(this.transport, node, RETRYABLE, retryable));
+      let outcome = retryable && (await attempt(node, RETRYABLE, retryable));
       let mayRepeat = true;
       if (outcome?.kind === "response" && outcome.unsupported) {
         outcome = mayBeApplied ? { kind: "unavailable", reason: "the node cannot repeat this request safely" } : undefined;
       }
       if (!outcome) {
-        outcome = await attempt(this.transport, node, path, plain);
+        outcome = await attempt(node, path, plain);
         mayRepeat = outcome.kind !== "unknown" || plain.method === "GET";
       }
       this.wasReached ||= outcome.kind !== "unreachable";
@@ -99,7 +99,7 @@ class Cluster {
         const { response } = outcome;
         this.current = index;
         // The rejection of this attempt says nothing about an earlier one.
-        return response.ok || !mayBeApplied ? response : failure(true, `${node.host}: ${await response.text()}`);
+        return response.ok || !mayBeApplied ? response : failure(true, `${node.url.host}: ${await response.text()}`);
       }
       if (this.current === index) this.current = (index + 1) % this.nodes.length;
 
@@ -107,7 +107,7 @@ class Cluster {
       deadline = Math.min(deadline, performance.now() + this.retryTimeout);
       const givesUp = !this.wasReached || performance.now() >= deadline;
       if (!mayRepeat || (givesUp && (mayBeApplied || tries >= this.nodes.length))) {
-        return failure(mayBeApplied, `${node.host}: ${outcome.reason}`);
+        return failure(mayBeApplied, `${node.url.host}: ${outcome.reason}`);
       }
       if (tries % this.nodes.length === 0) {
         await new Promise((resolve) => setTimeout(resolve, pause * (0.5 + Math.random() / 2)));
@@ -120,7 +120,7 @@ class Cluster {
 /**
  * Returns a `fetch` for `@libsql/client` that fails over between the nodes, and applies each write at most once.
  *
- * @param nodes Each is `host:port` or a URL. A string lists them with commas.
+ * @param nodes Each is a URL, or `host:port` with the scheme of the driver's `url`. A string lists them with commas.
  * @example
  * createClient({ url: "http://rqlited", fetch: failoverFetch(["host1:4001", "host2:4001", "host3:4001"]) });
  */
@@ -139,7 +139,14 @@ export function failoverFetch(
     throw new RangeError("rqlited: freezeTimeout must be a number of milliseconds, from 1 to 2^31 - 1");
   }
 
-  const transport: Transport = { fetch: (input, init) => (send ?? fetch)(input, init), freezeTimeout };
-  const cluster = new Cluster(list.map((node: string) => parseNode(node.trim())), transport, retryTimeout);
-  return async (input, init) => cluster.fetch(input instanceof Request && !init ? input : new Request(input, init));
+  const nodeAt = (url: URL): Node => {
+    const pool = new Pool(url);
+    return { url, freezeTimeout, open: (signal) => (send ? linkOver((to, message) => send(to, message)) : pool.open(signal)) };
+  };
+  const over = (protocol: string) => new Cluster(list.map((node: string) => nodeAt(parseNode(node.trim(), protocol))), retryTimeout);
+  const [plain, secure] = [over("http:"), over("https:")];
+  return async (input, init) => {
+    const request = input instanceof Request && !init ? input : new Request(input, init);
+    return (request.url.startsWith("http:") ? plain : secure).fetch(request);
+  };
 }

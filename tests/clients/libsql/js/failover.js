@@ -1,33 +1,62 @@
 // The npm package against faults between it and a node.
+// With TLS, CERTIFICATE and KEY serve the mocks, and AUTH_TOKEN is the login.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer } from "node:http";
+import { readFileSync } from "node:fs";
+import http from "node:http";
+import http2 from "node:http2";
+import https from "node:https";
 import { createRequire } from "node:module";
+import net from "node:net";
 import { buffer } from "node:stream/consumers";
 import { after, beforeEach, test } from "node:test";
 import { createClient } from "@libsql/client";
 import { failoverFetch } from "rqlited";
 
-const { DATABASE_URL: node, CLOSED_URL: closed } = process.env;
+const { DATABASE_URL: node, CLOSED_URL: closed, AUTH_TOKEN: authToken, CERTIFICATE, KEY, MOCKS } = process.env;
+const url = `${new URL(node).protocol}//rqlited`;
+const tls = CERTIFICATE && { cert: readFileSync(CERTIFICATE), key: readFileSync(KEY) };
+const createServer = {
+  http1: (handler) => (tls ? https.createServer(tls, handler) : http.createServer(handler)),
+  http2: (handler) => (tls ? http2.createSecureServer(tls, handler) : http2.createServer(handler)),
+}[MOCKS];
 const insert = "INSERT INTO t VALUES (1)";
-const connect = (nodes, options) => createClient({ url: "http://rqlited", fetch: failoverFetch(nodes, options) });
-const direct = createClient({ url: node });
+const connect = (nodes, options) => createClient({ url, authToken, fetch: failoverFetch(nodes, options) });
+const direct = createClient({ url: node, authToken });
 const count = async () => (await direct.execute("SELECT count(*) AS n FROM t")).rows[0].n;
-const servers = [];
+const sockets = [];
 
-async function serve(handler) {
-  const server = createServer(handler).listen(0, "127.0.0.1");
-  servers.push(server);
-  await once(server, "listening");
+async function listen(server) {
+  server.on("connection", (socket) => sockets.push(socket)).unref();
+  await once(server.listen(0, "127.0.0.1"), "listening");
   return `127.0.0.1:${server.address().port}`;
 }
 
-const cut = (response) => response.destroy();
+const serve = (handler) => listen(createServer(handler));
+const cut = (response) => (response.stream?.session ?? response).destroy();
+
+/** A TCP proxy to the node. silence() stops what its open connections carry in one direction or in both. */
+async function tcpProxy() {
+  const pairs = [];
+  const proxy = { received: "", pairs };
+  proxy.address = await listen(net.createServer((client) => {
+    const server = net.connect(new URL(node).port, "127.0.0.1");
+    sockets.push(server);
+    pairs.push([client, server]);
+    client.on("data", (data) => { proxy.received += data.toString("latin1"); });
+    client.on("error", () => {}).pipe(server).on("error", () => {}).pipe(client);
+  }));
+  proxy.silence = (both) => pairs.forEach(([client, server]) => {
+    server.unpipe(client);
+    if (both) client.unpipe(server);
+  });
+  return proxy;
+}
 
 /** Passes requests on. If one succeeds and matches, the fault replaces its response. */
 const relay = (target, fault = cut, pattern = /INSERT/) => serve(async (request, response) => {
   const body = await buffer(request);
-  const headers = Object.entries(request.headers).filter(([name]) => name.startsWith("idempotency"));
+  const headers = Object.entries(request.headers).filter(([name]) => /^idempotency|^authorization/.test(name));
   const result = await fetch(target + request.url, { method: request.method, headers, body: body.length ? body : undefined });
   const text = await result.text();
   if (result.ok && pattern.test(body)) fault(response, text);
@@ -35,7 +64,7 @@ const relay = (target, fault = cut, pattern = /INSERT/) => serve(async (request,
 });
 
 beforeEach(() => direct.executeMultiple("DROP TABLE IF EXISTS t; CREATE TABLE t(a)"));
-after(() => servers.forEach((server) => server.close().closeAllConnections()));
+after(() => sockets.forEach((socket) => socket.destroy()));
 
 test("require and import give the same function", () => {
   assert.equal(createRequire(import.meta.url)("rqlited").failoverFetch, failoverFetch);
@@ -78,9 +107,44 @@ test("a frozen node is left, and a slow one is not", async () => {
     if (request.url !== "/health") finish = () => response.writeHead(400).end("finished");
     else response.end(() => ++probes === 4 && finish());
   });
-  const response = await failoverFetch([slow, node], { freezeTimeout: 600 })("http://rqlited/v2");
+  const response = await failoverFetch([slow, node], { freezeTimeout: 600 })(`${url}/v2`);
   assert.equal(await response.text(), "finished");
   assert.equal(await count(), 1);
+});
+
+test("a silent connection is closed, and its request repeated on a new one", async () => {
+  const proxy = await tcpProxy();
+  const db = connect([proxy.address], { freezeTimeout: 600 });
+  for (const both of [true, false]) {
+    await Promise.all([db.execute("SELECT 1"), db.execute("SELECT 2")]);
+    proxy.silence(both);
+    await db.execute(insert);
+  }
+  assert.equal(await count(), 2);
+});
+
+test("requests in turn share a connection, and large ones are intact", async () => {
+  const proxy = await tcpProxy();
+  const db = connect([proxy.address]);
+  for (const text of ["", "é".repeat(3e6), "x"]) assert.ok((await db.execute("SELECT ? AS a", [text])).rows[0].a === text);
+  assert.ok(proxy.pairs.length < 3);
+});
+
+test("a node without a scheme takes that of the URL, and the login never travels in clear text", { skip: !tls }, async () => {
+  const proxy = await tcpProxy();
+  const send = failoverFetch([proxy.address]);
+  const write = (scheme) => createClient({ url: `${scheme}://rqlited`, authToken, fetch: send }).execute(insert);
+  await write("https");
+  await write("libsql");
+  await assert.rejects(write("http"), { code: "SQLITE_BUSY", message: /expects TLS/ });
+  assert.doesNotMatch(proxy.received, /authorization|INSERT/i);
+  assert.equal(await count(), 2);
+});
+
+test("the option fetch sends each attempt", async () => {
+  const sent = [];
+  await connect([node], { fetch: (to, init) => sent.push(to.pathname) && fetch(to, init) }).execute(insert);
+  assert.deepEqual(sent.filter((path) => path !== "/health"), ["/v3/retryable"]);
 });
 
 test("the error says whether the write may have been applied", async () => {
@@ -101,7 +165,7 @@ test("the error says whether the write may have been applied", async () => {
 test("an abort ends a request", async () => {
   const controller = new AbortController();
   const send = failoverFetch([await serve(() => controller.abort())]);
-  await assert.rejects(send("http://rqlited/v2", { signal: controller.signal }), { name: "AbortError" });
+  await assert.rejects(send(`${url}/v2`, { signal: controller.signal }), { name: "AbortError" });
 });
 
 test("bad arguments are rejected without quoting a password", () => {

@@ -14,7 +14,8 @@ const { values: options, positionals: [nodes] } = parseArgs({
   allowPositionals: true,
   options: { seconds: option(""), work: option("30"), workers: option("2"), only: option("insert,batch,transaction") },
 });
-const db = drizzle({ connection: { url: "http://rqlited", fetch: failoverFetch(nodes) } });
+const { AUTH_TOKEN: authToken, CERTIFICATE } = process.env;
+const db = drizzle({ connection: { url: CERTIFICATE ? "https://rqlited" : "http://rqlited", authToken, fetch: failoverFetch(nodes) } });
 const load = sqliteTable("load", { worker: text(), id: text() });
 
 const kinds = {
