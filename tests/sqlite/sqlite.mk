@@ -9,8 +9,8 @@ test-sqlite: deps-test ## compare a node with unmodified SQLite on SQLite's regr
 	    $(SUITE)/unmodified.so $(SUITE_EXTENSIONS)
 	@PYTHONPATH=tests/e2e:clients/python:build/python-driver /usr/bin/python3 tests/sqlite/suite.py --only '$(value T)' $(ARGS)
 
-$(SUITE)/source/configure: deploy/build/sqlite.pin
-	@bash tests/sqlite/unpack $(@D) $(SQLITE_SRC)
+$(SUITE)/source/configure: build/frozen/3.53.4/sqlite/sqlite3.c
+	@bash tests/sqlite/unpack $(@D) $(<D)/sqlite.pin $(word 2,$(SQLITE_SRC))
 
 # SQLite's own test program, which is only used to record the statements.
 $(SUITE)/testfixture: $(SUITE)/source/configure

@@ -19,7 +19,6 @@
 #include <stddef.h>
 
 #include "core/db/sql/math.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/weight.h"
 
 #if LDBL_MANT_DIG == 113
@@ -98,8 +97,7 @@ static double math_mod_of(double x, double y)
 
     if (isfinite(x)) (void)frexp(x, &of_x);
     if (isfinite(y)) (void)frexp(y, &of_y);
-    if (of_x > of_y && weight_since(DB_RULES_V16))
-        weight_little((uint64_t)(of_x - of_y) * BIT);
+    if (of_x > of_y) weight_little((uint64_t)(of_x - of_y) * BIT);
     return fmod(x, y);
 }
 
@@ -137,7 +135,7 @@ static void math_count(const struct function *f)
     enum { OF_ONE = 1024, OF_TWO = 4096 }; /* bytes of work */
 
     if (f && f->two == math_mod_of) return;
-    if (weight_since(DB_RULES_WALKS_COUNT)) weight_little(f && f->one ? OF_ONE : OF_TWO);
+    weight_little(f && f->one ? OF_ONE : OF_TWO);
 }
 
 static void math_call(sqlite3_context *ctx, int argc, sqlite3_value **argv)
@@ -161,7 +159,7 @@ static void math_log_to_base(sqlite3_context *ctx, int argc, sqlite3_value **arg
         return;
     math_count(NULL);
     base = log_of(base);
-    if (base > 0) sqlite3_result_double(ctx, log_of(x) / base);
+    if (base != 0) sqlite3_result_double(ctx, log_of(x) / base);
 }
 
 int math_register(sqlite3 *sqlite)

@@ -249,10 +249,10 @@ EXTENDED = [
 @pytest.fixture(scope="module")
 def image_extensions(tmp_path_factory):
     """The flag for SQLITE_EXTENSIONS=sqlean,sqlite-vec,misc."""
-    if not os.path.isdir(f"{ROOT}/build/sqlite/misc"):
+    if not os.path.isdir(f"{ROOT}/build/frozen/3.53.4/sqlite/misc"):
         pytest.skip("needs SQLite's whole source")
     out = tmp_path_factory.mktemp("extensions")
-    subprocess.run(["bash", f"{ROOT}/deploy/docker/make-extensions", f"{ROOT}/build/sqlite", out], check=True)
+    subprocess.run(["bash", f"{ROOT}/deploy/docker/make-extensions", f"{ROOT}/build/frozen/3.53.4/sqlite", out], check=True)
     subprocess.run(["bash", f"{ROOT}/deploy/docker/get-extensions", out], check=True)
     return f"-extensions-path={out}/sqlean.zip,{out}/sqlite-vec.zip,{out}/misc.zip"
 

@@ -225,7 +225,7 @@ MISC = {
     "totype.so": ("tointeger('12') + (tointeger('12x') IS NULL)", 13),
     "uint.so": ("'a9' < 'a10' COLLATE uint", 1),
 }
-SQLITE = os.path.join(ROOT, "build", "sqlite")
+SQLITE = os.path.join(ROOT, "build/frozen/3.53.4/sqlite")
 
 
 @pytest.mark.soak

@@ -16,7 +16,7 @@ static inline bool append_is_past_page(const BtCursor *c, long long key)
 
     while (page->intKeyLeaf && *cell++ >= 0x80) /* the payload size */
         if (cell >= page->aDataEnd) return false;
-    getVarint(cell, &last);
+    sqlite3GetVarint(cell, &last);
     return (i64)last < key;
 }
 

@@ -8,11 +8,6 @@
 
 #include <stdbool.h>
 
-#include "core/db/sql/rules.h"
-#include "core/db/sql/weight.h"
-
-#pragma weak weight_reads_all /* as in work.c */
-
 /* Each is looked at for each page that changes, and for each RELEASE. */
 void sqlite3Savepoint(Parse *parse, int op, Token *name)
 {
@@ -31,7 +26,7 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
 {
     int *limit = &to->db->aLimit[SQLITE_LIMIT_LENGTH], most = *limit, rc;
 
-    if (!weight_reads_all || weight_reads_all()) *limit = SQLITE_MAX_LENGTH;
+    *limit = SQLITE_MAX_LENGTH;
     rc = plain_vdbeColumnFromOverflow(c, column, type, at, status, counter, to);
     *limit = most;
     return rc;
@@ -41,7 +36,7 @@ static int vdbeColumnFromOverflow(VdbeCursor *c, int column, u32 type, i64 at, u
  * each word for each prefix, of which FTS5 has 31 at most. */
 static bool bounds_is_repeated(const Table *t, const char *argument)
 {
-    if (sqlite3StrICmp(t->u.vtab.azArg[0], "fts4") != 0 || !kept_is_bound()) return false;
+    if (sqlite3StrICmp(t->u.vtab.azArg[0], "fts4") != 0) return false;
     return sqlite3_strnicmp(argument, "compress=", 9) == 0 ||
            sqlite3_strnicmp(argument, "uncompress=", 11) == 0 ||
            sqlite3_strnicmp(argument, "prefix=", 7) == 0;
@@ -85,8 +80,7 @@ static bool bounds_too_nested(sqlite3 *db, sqlite3_vtab *t, const char *what)
 {
     enum { MOST = 30 };
 
-    if (db->nVdbeExec <= MOST || (weight_since && !weight_since(DB_RULES_WORK_BOUND)))
-        return false;
+    if (db->nVdbeExec <= MOST) return false;
     sqlite3_free(t->zErrMsg);
     t->zErrMsg = sqlite3_mprintf("more than %d %s", MOST, what);
     return true;
@@ -124,8 +118,7 @@ static void attachFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { LONGEST = 128 }; /* bytes */
 
-    if (weight_since && weight_since(DB_RULES_FIGURES_BOUND) &&
-        sqlite3_value_bytes(argv[1]) > LONGEST)
+    if (sqlite3_value_bytes(argv[1]) > LONGEST)
         sqlite3_result_error(c, "the name of an attached database may have 128 bytes",
                              -1);
     else

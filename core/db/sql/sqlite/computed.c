@@ -17,7 +17,6 @@ void sqlite3AlterFinishAddColumn(Parse *parse, Token *definition)
     plain_sqlite3AlterFinishAddColumn(parse, definition);
     if (parse->nErr || db->mallocFailed || !parse->pVdbe) return;
     if (!(t->aCol[t->nCol - 1].colFlags & COLFLAG_GENERATED)) return;
-    if (!weight_since || !weight_since(DB_RULES_ADDED_COLUMNS_TRIED)) return;
     sqlite3VdbeAddOp4(
         parse->pVdbe, OP_SqlExec, 1 /* past the authorizer */, 0, 0,
         sqlite3MPrintf(db, "SELECT*FROM\"%w\".\"%w\"LIMIT 0",

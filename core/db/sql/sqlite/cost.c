@@ -224,13 +224,13 @@ FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int n, u8 encoding, 
                             : vector_find_function(db, name, n, encoding));
 }
 
-int sqlite3ShadowTableName(sqlite3 *db, const char *name)
+int sqlite3ShadowTableName(sqlite3 *db, const char *name, const char *in)
 {
-    COST_OF_NAME(name, plain_sqlite3ShadowTableName(db, name));
+    COST_OF_NAME(name, plain_sqlite3ShadowTableName(db, name, in));
 }
 
 int sqlite3CheckObjectName(Parse *parse, const char *name, const char *type,
-                           const char *table)
+                           const char *table, const char *in)
 {
-    COST_OF_NAME(name, plain_sqlite3CheckObjectName(parse, name, type, table));
+    COST_OF_NAME(name, plain_sqlite3CheckObjectName(parse, name, type, table, in));
 }

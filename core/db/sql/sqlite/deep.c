@@ -59,7 +59,6 @@ static bool deep_refuse(Parse *parse, const Select *last, int row)
     int n = 0;
 
     if (last->pNext || (last->selFlags & SF_MultiValue)) return false;
-    if (weight_since && !weight_since(DB_RULES_V16)) return false;
     for (const Select *s = last; s->pPrior; s = s->pPrior) n++;
     if (n == row || n < SQLITE_MAX_COMPOUND_SELECT) return false;
     sqlite3ErrorMsg(parse, "too many terms in compound SELECT");
@@ -112,10 +111,14 @@ static int multiSelect(Parse *parse, Select *last, SelectDest *out)
 static CollSeq *multiSelectCollSeq(Parse *parse, Select *last, int column)
 {
     Select *s = last;
-    CollSeq *found;
 
     while (s->pPrior) s = s->pPrior;
-    while (!(found = sqlite3ExprCollSeq(parse, s->pEList->a[column].pExpr)) && s != last)
-        s = s->pNext;
-    return found;
+    for (;; s = s->pNext) {
+        /* Several rows of VALUES have become a subquery, whose columns say BINARY. */
+        bool is_rows = (s->selFlags & SF_Values) && s->pSrc->nSrc > 0;
+        CollSeq *found =
+            is_rows ? NULL : sqlite3ExprCollSeq(parse, s->pEList->a[column].pExpr);
+
+        if (found || s == last) return found;
+    }
 }

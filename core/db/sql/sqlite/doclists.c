@@ -7,23 +7,18 @@
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
 
-static void doclists_pass(u64 places)
-{
-    if (work_is_bound()) work_on_list(places);
-}
-
 /* The number of each row is read by this, and most places. */
 int sqlite3Fts3GetVarintU(const char *at, sqlite_uint64 *out)
 {
     enum { NUMBER = 4 }; /* places, with what is done about it */
 
-    doclists_pass(NUMBER);
+    work_on_list(NUMBER);
     return plain_sqlite3Fts3GetVarintU(at, out);
 }
 
 static void fts3ReadNextPos(char **at, sqlite3_int64 *place)
 {
-    doclists_pass(1);
+    work_on_list(1);
     plain_fts3ReadNextPos(at, place);
 }
 
@@ -32,7 +27,7 @@ static void fts3PoslistCopy(char **to, char **from)
     const char *begun = *from;
 
     plain_fts3PoslistCopy(to, from);
-    doclists_pass((u64)(*from - begun) / PLACE);
+    work_on_list((u64)(*from - begun) / PLACE);
 }
 
 static void fts3ColumnlistCopy(char **to, char **from)
@@ -40,5 +35,5 @@ static void fts3ColumnlistCopy(char **to, char **from)
     const char *begun = *from;
 
     plain_fts3ColumnlistCopy(to, from);
-    doclists_pass((u64)(*from - begun) / PLACE);
+    work_on_list((u64)(*from - begun) / PLACE);
 }

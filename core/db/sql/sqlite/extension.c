@@ -204,9 +204,11 @@ bool extension_row_is_binary_storage(sqlite3 *db)
  * forbids. A shadow table with a trigger would make the schema unreadable. */
 static bool extension_allows_rename(sqlite3 *db, const Table *t, const char *to)
 {
-    return weight_since && weight_since(DB_RULES_EXTENSIONS) && IsOrdinaryTable(t) &&
-           !t->pTrigger &&
+    const char *in = db->aDb[sqlite3SchemaToIndex(db, t->pSchema)].zDbSName;
+
+    return IsOrdinaryTable(t) && !t->pTrigger &&
            (!(t->tabFlags & TF_Shadow) ||
             extension_owns_name(db, t->pSchema, t->zName)) &&
-           (!sqlite3ShadowTableName(db, to) || extension_owns_name(db, t->pSchema, to));
+           (!sqlite3ShadowTableName(db, to, in) ||
+            extension_owns_name(db, t->pSchema, to));
 }

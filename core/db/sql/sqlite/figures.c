@@ -63,8 +63,7 @@ int sqlite3AnalysisLoad(sqlite3 *db, int i)
 
     if (figures_ignored) return SQLITE_OK;
     /* For ANALYZE.  With the schema it is paid for otherwise. */
-    if (!db->init.busy && weight_since && weight_since(DB_RULES_REINDEX_COUNTS))
-        work_on_list(EACH * ((u64)tables->count + s->idxHash.count));
+    if (!db->init.busy) work_on_list(EACH * ((u64)tables->count + s->idxHash.count));
     for (HashElem *e = sqliteHashFirst(tables); e; e = sqliteHashNext(e)) {
         Table *t = sqliteHashData(e);
 

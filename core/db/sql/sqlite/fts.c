@@ -14,7 +14,7 @@ static int fts5StorageGetStmt(Fts5Storage *storage, int which, sqlite3_stmt **ou
 {
     int rc = plain_fts5StorageGetStmt(storage, which, out, error);
 
-    if (*out && work_is_bound()) sqlite3_clear_bindings(*out);
+    if (*out) sqlite3_clear_bindings(*out);
     return rc;
 }
 
@@ -22,7 +22,7 @@ static int fts5StorageGetStmt(Fts5Storage *storage, int which, sqlite3_stmt **ou
  * empty one.  Should the old one be damaged, this mends it. */
 static int sqlite3Fts5StorageDeleteAll(Fts5Storage *storage)
 {
-    if (work_is_bound()) (void)sqlite3Fts5IndexLoadConfig(storage->pIndex);
+    (void)sqlite3Fts5IndexLoadConfig(storage->pIndex);
     return plain_sqlite3Fts5StorageDeleteAll(storage);
 }
 
@@ -30,10 +30,8 @@ static int sqlite3Fts5StorageDeleteAll(Fts5Storage *storage)
 int sqlite3Fts3IntegrityCheck(Fts3Table *t, int *sound)
 {
     int rc = plain_sqlite3Fts3IntegrityCheck(t, sound);
-    bool since_16 = !weight_since || weight_since(DB_RULES_CHECK_BROKEN_OFF);
 
-    return since_16 && !*sound && t->db->errCode == SQLITE_INTERRUPT ? SQLITE_INTERRUPT
-                                                                     : rc;
+    return !*sound && t->db->errCode == SQLITE_INTERRUPT ? SQLITE_INTERRUPT : rc;
 }
 
 /* FTS4 reads its automerge once; but 'rebuild' deletes it. */
@@ -41,7 +39,7 @@ static int fts3BeginMethod(sqlite3_vtab *table)
 {
     enum { NOT_READ = 0xff };
 
-    if (work_is_bound()) ((Fts3Table *)table)->nAutoincrmerge = NOT_READ;
+    ((Fts3Table *)table)->nAutoincrmerge = NOT_READ;
     return plain_fts3BeginMethod(table);
 }
 
@@ -51,9 +49,7 @@ static int fts3BeginMethod(sqlite3_vtab *table)
 static int fts3InitVtab(int creates, sqlite3 *db, void *arg, int argc,
                         const char *const *argv, sqlite3_vtab **out, char **error)
 {
-    bool since_16 = !weight_since || weight_since(DB_RULES_V16);
-
-    if (creates && since_16 && argv[0][3] == '4') {
+    if (creates && argv[0][3] == '4') {
         char *name = sqlite3_mprintf("%s_stat", argv[2]);
         const Table *taken = name ? sqlite3FindTable(db, name, argv[1]) : NULL;
 
@@ -128,8 +124,6 @@ static void fts5DoSecureDelete(Fts5Index *p, Fts5SegIter *row)
         FTS5_CORRUPT_IDX(p);
 }
 
-#pragma weak weight_within
-
 /* FTS3 writes what it has in memory by an INSERT, after which last_insert_rowid() would be 0:
  * also for a statement that has a savepoint of its own, and is about to ask for that.  What we
  * run between statements is seen to otherwise (counters.c). */
@@ -139,6 +133,6 @@ static int fts3SavepointMethod(sqlite3_vtab *table, int savepoint)
     i64 rowid = db->lastRowid;
     int rc = plain_fts3SavepointMethod(table, savepoint);
 
-    if (weight_within && weight_within(DB_RULES_FLUSH_KEEPS_ROWID)) db->lastRowid = rowid;
+    if (meter_current) db->lastRowid = rowid;
     return rc;
 }

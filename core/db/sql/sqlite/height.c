@@ -3,7 +3,7 @@
  * height: SQLite's limit of how high an expression may be, for all that it may hold.
  *
  * SQLite calls itself for each level of an expression, so it lets none have more than
- * SQLITE_LIMIT_EXPR_DEPTH.  But it forgets COLLATE, what stands behind BETWEEN and in a
+ * SQLITE_LIMIT_EXPR_DEPTH.  But it forgets what stands behind BETWEEN and in a
  * row of values, windows, FILTER, the ORDER BY of an aggregate, and FROM and WITH of a
  * subquery.  A chain that goes on there ended the process, by the schema of a loaded file,
  * too.  How deep they may stand in each other without any operator the parser limits.
@@ -79,14 +79,8 @@ ExprList *sqlite3ExprListAppend(Parse *parse, ExprList *list, Expr *e)
     return plain_sqlite3ExprListAppend(parse, list, e);
 }
 
-Expr *sqlite3ExprAddCollateToken(const Parse *parse, Expr *e, const Token *name,
-                                 int dequote)
+Expr *sqlite3ExprAddCollateToken(Parse *parse, Expr *e, const Token *name, int dequote)
 {
-    Expr *made = plain_sqlite3ExprAddCollateToken(parse, e, name, dequote);
-
-    if (!e || made == e) return made;
     height_settle(e);
-    made->nHeight = e->nHeight + 1;
-    sqlite3ExprCheckHeight((Parse *)parse, made->nHeight);
-    return made;
+    return plain_sqlite3ExprAddCollateToken(parse, e, name, dequote);
 }

@@ -12,13 +12,11 @@
 
 #include <stdbool.h>
 
-#include "core/db/sql/rules.h"
 #include "core/db/sql/weight.h"
 
 #pragma weak weight_keeps /* as in work.c */
 #pragma weak weight_may_keep
 #pragma weak weight_kept_is
-#pragma weak weight_since
 
 enum {
     KEPT_BYTES = 0
@@ -172,17 +170,12 @@ int sqlite3VdbeReset(Vdbe *p)
     return rc;
 }
 
-static bool kept_is_bound(void)
-{
-    return meter_since(DB_RULES_KEPT_BOUND);
-}
-
 /* 'hashsize' says how much may wait. */
 static int sqlite3Fts5IndexBeginWrite(Fts5Index *index, int deletes, i64 row)
 {
     enum { MOST = 32 << 20 };
 
-    if (index->nPendingData > MOST && kept_is_bound()) fts5IndexFlush(index);
+    if (index->nPendingData > MOST) fts5IndexFlush(index);
     return index->rc == SQLITE_OK ? plain_sqlite3Fts5IndexBeginWrite(index, deletes, row)
                                   : fts5IndexReturn(index);
 }
@@ -193,8 +186,7 @@ static int sqlite3Fts5ConfigSetValue(Fts5Config *c, const char *key, sqlite3_val
 {
     enum { MOST = 10000 };
 
-    if (sqlite3_stricmp(key, "rank") != 0 || sqlite3_value_bytes(value) <= MOST ||
-        !kept_is_bound())
+    if (sqlite3_stricmp(key, "rank") != 0 || sqlite3_value_bytes(value) <= MOST)
         return plain_sqlite3Fts5ConfigSetValue(c, key, value, bad);
     *bad = 1;
     return SQLITE_OK;

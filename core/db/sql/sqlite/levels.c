@@ -12,7 +12,6 @@
 #pragma weak weight_value
 #pragma weak weight_all
 #pragma weak weight_little
-#pragma weak weight_since
 
 /* p: where SQLite has allocated the value.  False: there are too many. */
 static bool levels_keep(sqlite3 *db, void *p, int n)
@@ -55,14 +54,14 @@ static VdbeCursor *allocateCursor(Vdbe *p, int number, int fields, u8 type)
     VdbeCursor *c = plain_allocateCursor(p, number, fields, type);
     const Mem *m = number > 0 ? &p->aMem[p->nMem - number] : p->aMem;
 
-    if (!c || !work_is_bound() || levels_keep(p->db, m->zMalloc, m->szMalloc)) return c;
+    if (!c || levels_keep(p->db, m->zMalloc, m->szMalloc)) return c;
     return p->apCsr[number] = NULL; /* it is freed with its register */
 }
 
 /* All that is allocated from here on counts, and none of it comes from the store. */
 static bool levels_begin(sqlite3 *db)
 {
-    if (!weight_all || !work_is_bound()) return false;
+    if (!weight_all) return false;
     meter_count_allocations(true);
     DisableLookaside;
     return true;
@@ -109,8 +108,7 @@ int sqlite3VdbeSorterWrite(const VdbeCursor *c, Mem *row)
     enum { TIMES = 4 }; /* it may be written to a file, and read and merged again */
     sqlite3 *db = c->uc.pSorter->db;
 
-    if (meter_since(DB_RULES_SORTS_COUNT) && !meter_little(TIMES * (u64)row->n))
-        return SQLITE_INTERRUPT;
+    if (!meter_little(TIMES * (u64)row->n)) return SQLITE_INTERRUPT;
     bool begun = levels_begin(db);
     int rc = plain_sqlite3VdbeSorterWrite(c, row);
 
@@ -144,7 +142,7 @@ static int btreeGetPage(BtShared *bt, Pgno number, MemPage **out, int flags)
     int rc = plain_btreeGetPage(bt, number, out, flags);
 
     if (rc != SQLITE_OK || !(bt->openFlags & BTREE_SINGLE) || !weight_value ||
-        !work_is_bound() || weight_value((*out)->aData))
+        weight_value((*out)->aData))
         return rc;
     releasePage(*out);
     *out = NULL;

@@ -39,7 +39,7 @@ static u32 lists_hash(const char *name)
     u8 part[64];
     size_t n = strlen(name);
 
-    if (n > WORK_LONG && work_is_bound()) work_on(n * LETTER);
+    if (n > WORK_LONG) work_on(n * LETTER);
     do {
         for (n = 0; n < sizeof part && name[n]; n++)
             part[n] = sqlite3UpperToLower[(u8)name[n]];
@@ -155,7 +155,7 @@ static void lists_words_begin(u32 *key, int words)
     if (words == 0) {
         u64 seed = chance_key ? chance_key() : 0;
 
-        *key = work_is_bound() ? (u32)(seed ^ seed >> 32) | 1 : 0;
+        *key = (u32)(seed ^ seed >> 32) | 1;
     }
     words_key = *key;
 }

@@ -33,9 +33,7 @@ static bool lookups_select_index(sqlite3_str *sql, sqlite3 *db, int database,
     const Db *in = &db->aDb[database];
     u32 cookie;
 
-    if (!corrections_since(db, DB_RULES_RARE_CORRECTIONS) ||
-        sqlite3BtreeTxnState(in->pBt) == SQLITE_TXN_NONE)
-        return false;
+    if (sqlite3BtreeTxnState(in->pBt) == SQLITE_TXN_NONE) return false;
     const Index *index = sqlite3HashFind(&in->pSchema->idxHash, name);
 
     sqlite3BtreeGetMeta(in->pBt, BTREE_SCHEMA_VERSION, &cookie);

@@ -19,7 +19,7 @@ void sqlite3VdbeAddParseSchemaOp(Vdbe *v, int i, char *where, u16 p5)
     const char *first =
         where && strncmp(where, "tbl_name=", 9) == 0 ? " AND name=tbl_name" : "";
 
-    if (where && weight_since && weight_since(DB_RULES_V16)) {
+    if (where) {
         char *last = sqlite3MPrintf(
             db,
             "rowid>=CASE (SELECT max(rowid) FROM " MADE_IN

@@ -19,10 +19,9 @@ static void merge_copy_run(Fts5Index *index, Fts5Iter *iter, Fts5SegWriter *writ
         return;
     const u8 *page = in->pLeaf->p;
     i64 start = in->iLeafOffset + in->nPos, at = start;
-    i64 space =
-        MIN(corrections_fts5_page_bytes(index->pConfig) - writer->writer.pgidx.n - 1,
-            out->nSpace - MAX_VARINT) -
-        out->n;
+    i64 space = MIN(validate_page_bytes(index->pConfig) - writer->writer.pgidx.n - 1,
+                    out->nSpace - MAX_VARINT) -
+                out->n;
     i64 end = MIN(MIN(in->pLeaf->szLeaf, in->iEndofDoclist), start + space);
 
     /* A leading 0x80 may be a varint that is longer than SQLite would write it. Reading

@@ -13,17 +13,12 @@ __attribute__((weak)) _Thread_local struct db_weight *meter_current;
 #pragma weak weight_work
 #pragma weak weight_little
 
-static inline bool meter_since(u32 rules)
-{
-    return !meter_current || meter_current->rules >= rules;
-}
-
 /* As weight_all(). */
 static inline void meter_count_allocations(bool on)
 {
     struct db_weight *w = meter_current;
 
-    if (w) w->all = on && w->steps && w->steps->rules;
+    if (w) w->all = on && w->steps;
 }
 
 /* Charges a running entry, unless that might end it. False: nothing was charged. */
@@ -35,7 +30,7 @@ static inline bool meter_try_work(u64 bytes)
     struct db_steps *s = w->steps;
     u64 used = s->used + bytes / BYTES_PER_STEP;
 
-    if (used >= s->stop || s->spare || s->also ||
+    if (used >= s->stop || s->also ||
         atomic_load_explicit(&s->closing, memory_order_relaxed))
         return false;
     s->used = used;

@@ -9,19 +9,13 @@
  */
 #include "core/db/sql/program.h"
 
-/* False: that was too much, and the statement has failed. */
-static bool names_go_on(Parse *parse, bool goes_on)
+/* So many are looked at.  False: that was too much, and the statement has failed. */
+static bool names_work(Parse *parse, u64 n)
 {
-    if (goes_on) return true;
+    if (work_on_list(n)) return true;
     sqlite3ErrorMsg(parse, "interrupted");
     parse->rc = SQLITE_INTERRUPT;
     return false;
-}
-
-/* So many are looked at. */
-static bool names_work(Parse *parse, u64 n)
-{
-    return names_go_on(parse, work_on_list(n));
 }
 
 /* Names are seldom alike, but may be long. */
@@ -103,14 +97,9 @@ int sqlite3WindowRewrite(Parse *parse, Select *s)
 /* A query becomes part of the one around it: in all that this holds, the columns of one are
  * put in the place of the other's.  Views and common table expressions that name each other
  * make thousands of queries, and for each of them SQLite goes through all. */
-static bool names_moved(Parse *parse, u64 n)
-{
-    return names_go_on(parse, !weight_moved || weight_moved(n * PLACE));
-}
-
 static Expr *substExpr(SubstContext *c, Expr *e)
 {
-    return e && names_moved(c->pParse, 1) ? plain_substExpr(c, e) : e;
+    return e && names_work(c->pParse, 1) ? plain_substExpr(c, e) : e;
 }
 
 /* So many tables come with it, and all is gone through for each. */
@@ -120,7 +109,7 @@ static void substSelect(SubstContext *c, Select *s, int all)
 {
     enum { QUERY = 150 };
 
-    if (s && names_moved(c->pParse, QUERY * (1 + names_tables) / 2))
+    if (s && names_work(c->pParse, QUERY * (1 + names_tables) / 2))
         plain_substSelect(c, s, all);
 }
 
@@ -176,16 +165,8 @@ const char *sqlite3VListNumToName(VList *list, int number)
 
     if (!list) return name;
     cost_done += (u64)list[1];
-    if (!weight_since || weight_since(DB_RULES_NUMBERS_COUNT))
-        work_on_list((u64)(name ? (const int *)name - list : list[1]) / 4);
+    work_on_list((u64)(name ? (const int *)name - list : list[1]) / 4);
     return name;
-}
-
-/* --- since DB_RULES 16 ------------------------------------------------------------------ */
-
-static bool names_work_8(Parse *parse, u64 n)
-{
-    return (weight_since && !weight_since(DB_RULES_V16)) || names_work(parse, n);
 }
 
 /* A schema is read often.  So its long lists are taken as they are: of two of a name the first
@@ -211,7 +192,7 @@ With *sqlite3WithAdd(Parse *parse, With *with, Cte *cte)
     if (parse->db->init.busy && cte && cte->zName && with && with->nCte > SHORT)
         return names_add_unseen(parse, with, cte);
     if (!cte || !cte->zName || !with ||
-        names_work_8(parse, names_like((u64)with->nCte, cte->zName)))
+        names_work(parse, names_like((u64)with->nCte, cte->zName)))
         return plain_sqlite3WithAdd(parse, with, cte);
     sqlite3CteDelete(parse->db, cte);
     return with;
@@ -223,8 +204,7 @@ static int resolveFromTermToCte(Parse *parse, Walker *w, SrcItem *from)
     u64 n = 0;
 
     for (const With *with = parse->pWith; with; with = with->pOuter) n += (u64)with->nCte;
-    if (n > 0 && from->zName && !names_work_8(parse, names_like(n, from->zName)))
-        return 2;
+    if (n > 0 && from->zName && !names_work(parse, names_like(n, from->zName))) return 2;
     return plain_resolveFromTermToCte(parse, w, from);
 }
 
@@ -232,21 +212,19 @@ static int resolveFromTermToCte(Parse *parse, Walker *w, SrcItem *from)
 static TriggerPrg *getRowTrigger(Parse *parse, Trigger *trigger, Table *t, int on_error)
 {
     enum { NEAR = 1000, FAR = 8 }; /* the others lie too far apart for a cache: places */
-    bool exact = !weight_since || weight_since(DB_RULES_MANY_TRIGGERS_COUNT);
     u64 n = 1;
 
-    if (exact && parse->nErr) return NULL; /* SQLite goes on to all the others */
+    if (parse->nErr) return NULL; /* SQLite goes on to all the others */
     for (const TriggerPrg *p = sqlite3ParseToplevel(parse)->pTriggerPrg; p; p = p->pNext)
         n++;
-    if (exact && n > NEAR) n = NEAR + (n - NEAR) * FAR;
-    return names_work_8(parse, n) ? plain_getRowTrigger(parse, trigger, t, on_error)
-                                  : NULL;
+    if (n > NEAR) n = NEAR + (n - NEAR) * FAR;
+    return names_work(parse, n) ? plain_getRowTrigger(parse, trigger, t, on_error) : NULL;
 }
 
 /* A column that a query with GROUP BY or sum() needs: among all those. */
 static void findOrCreateAggInfoColumn(Parse *parse, AggInfo *info, Expr *e)
 {
-    if (names_work_8(parse, (u64)info->nColumn))
+    if (names_work(parse, (u64)info->nColumn))
         plain_findOrCreateAggInfoColumn(parse, info, e);
 }
 
@@ -255,7 +233,7 @@ static int analyzeAggregate(Walker *w, Expr *e)
 {
     Parse *parse = w->u.pNC->pParse;
 
-    if (work_is_bound() && (parse->nErr || !names_work(parse, 0))) return WRC_Abort;
+    if (parse->nErr || !names_work(parse, 0)) return WRC_Abort;
     return plain_analyzeAggregate(w, e);
 }
 
@@ -264,21 +242,13 @@ static WhereTerm *whereNthSubterm(WhereTerm *side, int n)
 {
     enum { PAIR = 2 };
 
-    return work_is_bound() && !work_on_list(PAIR) ? NULL : plain_whereNthSubterm(side, n);
-}
-
-/* Where no statement is at hand that could fail.  False: it gets no more memory, so that
- * nothing comes of it. */
-static bool names_passed(u64 n)
-{
-    return !work_is_bound() || work_on_list(n);
+    return work_on_list(PAIR) ? plain_whereNthSubterm(side, n) : NULL;
 }
 
 /* ORDER BY a, b: what the query gives a name. */
 static int resolveAsName(Parse *parse, ExprList *given, Expr *e)
 {
-    if (e->op == TK_ID && work_is_bound() &&
-        !names_work(parse, names_like((u64)given->nExpr, e->u.zToken)))
+    if (e->op == TK_ID && !names_work(parse, names_like((u64)given->nExpr, e->u.zToken)))
         return 0;
     return plain_resolveAsName(parse, given, e);
 }
@@ -299,7 +269,7 @@ int sqlite3ColumnIndex(Table *t, const char *name)
         if (sqlite3StrICmp(t->aCol[at].zCnName, name) == 0) break;
     }
     cost_done += (u64)at;
-    return names_passed(names_like(n, name)) && at < t->nCol ? at : -1;
+    return work_on_list(names_like(n, name)) && at < t->nCol ? at : -1;
 }
 
 /* For a foreign key of the table that is being made: SQLite would compare the name with every
@@ -308,7 +278,7 @@ static bool names_key_column(Parse *parse, const char *name, int *at)
 {
     enum { HASHES = 4 }; /* are as much as a place */
     Table *t = parse->pNewTable;
-    bool counts = !parse->db->init.busy && work_is_bound();
+    bool counts = !parse->db->init.busy;
     int found = counts ? sqlite3ColumnIndex(t, name) : plain_sqlite3ColumnIndex(t, name);
 
     if (found > 0) cost_done += (u64)found;
@@ -324,7 +294,7 @@ int sqlite3IdListIndex(IdList *list, const char *name)
     int at = plain_sqlite3IdListIndex(list, name);
     u64 n = at < 0 ? (u64)list->nId : (u64)at + 1;
 
-    return names_passed(names_like(n, name)) ? at : 0;
+    return work_on_list(names_like(n, name)) ? at : 0;
 }
 
 /* Letters of the columns that a foreign key names, as names_like() has them. */
@@ -344,9 +314,8 @@ int sqlite3FkLocateIndex(Parse *parse, Table *to, FKey *key, Index **out, int **
 
     for (const Index *i = to->pIndex; i; i = i->pNext)
         n += 1 + (i->nKeyCol == key->nCol && IsUniqueIndex(i) ? each : 0);
-    return work_is_bound() && !names_work(parse, n)
-               ? 1
-               : plain_sqlite3FkLocateIndex(parse, to, key, out, columns);
+    return !names_work(parse, n) ||
+           plain_sqlite3FkLocateIndex(parse, to, key, out, columns);
 }
 
 /* and matters if one of the columns that change is its. */
@@ -355,7 +324,7 @@ static int fkParentIsModified(Table *t, FKey *key, int *changes, int changes_row
     u64 changed = 1;
 
     for (int i = 0; i < t->nCol; i++) changed += changes[i] >= 0;
-    return !names_passed((u64)(t->nCol * key->nCol) / PLACE +
+    return !work_on_list((u64)(t->nCol * key->nCol) / PLACE +
                          changed * names_of_key(key)) ||
            plain_fkParentIsModified(t, key, changes, changes_rowid);
 }
@@ -363,7 +332,7 @@ static int fkParentIsModified(Table *t, FKey *key, int *changes, int changes_row
 /* For each table that comes from a subquery: which of its columns does all the rest use? */
 static int recomputeColumnsUsedExpr(Walker *w, Expr *e)
 {
-    return names_passed(1) ? plain_recomputeColumnsUsedExpr(w, e) : WRC_Abort;
+    return work_on_list(1) ? plain_recomputeColumnsUsedExpr(w, e) : WRC_Abort;
 }
 
 /* All rows of a table go to another: each index of that, among those of this. */
@@ -374,5 +343,5 @@ static int xferCompatibleIndex(Index *to, Index *from)
 
     if (to->nKeyCol == from->nKeyCol)
         while (n < from->nKeyCol && to->aiColumn[n] == from->aiColumn[n]) n++;
-    return names_passed(1 + n * COLUMN) && plain_xferCompatibleIndex(to, from);
+    return work_on_list(1 + n * COLUMN) && plain_xferCompatibleIndex(to, from);
 }

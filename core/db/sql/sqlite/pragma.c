@@ -40,7 +40,7 @@ void sqlite3Pragma(Parse *parse, Token *first, Token *second, Token *value, int 
     sqlite3 *db = parse->db;
 
     plain_sqlite3Pragma(parse, first, second, value, minus);
-    if (parse->nErr || !weight_since || !weight_since(DB_RULES_WALKS_COUNT)) return;
+    if (parse->nErr) return;
     const PragmaName *p = pragma_named(db, second && second->n > 0 ? second : first);
     bool lists = p && p->ePragTyp == PragTyp_TABLE_LIST;
 
@@ -48,15 +48,10 @@ void sqlite3Pragma(Parse *parse, Token *first, Token *second, Token *value, int 
                 p->ePragTyp == PragTyp_OPTIMIZE ||
                 (p->ePragTyp == PragTyp_FOREIGN_KEY_CHECK && !value)))
         return;
-    /* A check of one table skips the others (lookups.c), but an entry keeps its step count. */
-    if (p->ePragTyp == PragTyp_INTEGRITY_CHECK && value && !meter_current) return;
+    /* A check of one table skips the others (lookups.c). */
+    if (p->ePragTyp == PragTyp_INTEGRITY_CHECK && value) return;
     for (int i = 0; i < db->nDb; i++)
         if (db->aDb[i].pSchema) work_on(pragma_walk(db->aDb[i].pSchema, lists));
-}
-
-static bool pragma_reindex_counts(void)
-{
-    return !weight_since || weight_since(DB_RULES_REINDEX_COUNTS);
 }
 
 /* Whatever it names, and also if it finds nothing to do. */
@@ -67,7 +62,7 @@ void sqlite3Reindex(Parse *parse, Token *first, Token *second)
 
     access_statement(parse, "REINDEX");
     if (!parse->nErr) plain_sqlite3Reindex(parse, first, second);
-    for (int i = 0; i < db->nDb && pragma_reindex_counts(); i++) {
+    for (int i = 0; i < db->nDb; i++) {
         const Schema *s = db->aDb[i].pSchema;
 
         if (s) work_on_list(EACH * ((u64)s->tblHash.count + s->idxHash.count));
@@ -78,6 +73,6 @@ static int collationMatch(const char *name, Index *x)
 {
     enum { COLUMN = 16 }; /* places */
 
-    if (pragma_reindex_counts() && !work_on_list(COLUMN * (u64)x->nColumn)) return 0;
+    if (!work_on_list(COLUMN * (u64)x->nColumn)) return 0;
     return plain_collationMatch(name, x);
 }

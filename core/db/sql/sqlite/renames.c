@@ -4,8 +4,7 @@
  *
  * SQLite reads each text, keeps a list of the names in it and of what was made of them, and
  * goes through that list for each name that it looks for; then it moves the whole text for
- * each that it writes anew.  Since DB_RULES 16 the list has an index, and the text is written
- * once.  In older entries all that counts as it did.
+ * each that it writes anew.  Here the list has an index, and the text is written once.
  *
  * The functions stand in the place of SQLite's own, as those of work.c.
  */
@@ -101,25 +100,10 @@ static RenameToken *renames_find(Parse *parse, const void *made)
     return NULL;
 }
 
-/* Before DB_RULES 16: what it takes to go through the list. */
-static bool renames_work(const Parse *parse, const void *upto)
-{
-    u64 n = 1;
-
-    if (!work_on_list(0)) return false;
-    for (const RenameToken *t = parse->pRename; t && t->p != upto; t = t->pNext) n++;
-    return work_on_list(n * 4); /* they lie far apart */
-}
-
 void sqlite3RenameTokenRemap(Parse *parse, const void *to, const void *from)
 {
-    RenameToken *t;
+    RenameToken *t = renames_find(parse, from);
 
-    if (!work_is_bound()) {
-        if (renames_work(parse, from)) plain_sqlite3RenameTokenRemap(parse, to, from);
-        return;
-    }
-    t = renames_find(parse, from);
     if (!t) return;
     renames_take_out(t);
     t->p = to;
@@ -129,12 +113,8 @@ void sqlite3RenameTokenRemap(Parse *parse, const void *to, const void *from)
 /* One that is to be written anew goes to found, where there is such a list. */
 static RenameToken *renameTokenFind(Parse *parse, struct RenameCtx *found, const void *p)
 {
-    RenameToken *t, *copy;
+    RenameToken *t = renames_find(parse, p), *copy;
 
-    if (!work_is_bound()) /* without a list, it has to be found */
-        return renames_work(parse, p) || !found ? plain_renameTokenFind(parse, found, p)
-                                                : NULL;
-    t = renames_find(parse, p);
     if (!t || !found) return t;
     copy = sqlite3DbMallocRaw(parse->db, sizeof *copy);
     if (!copy) return NULL;
@@ -184,9 +164,6 @@ static int renameEditSql(sqlite3_context *c, struct RenameCtx *found, const char
     sqlite3_str *out;
     int rc, len;
 
-    if (!work_is_bound())
-        return work_on_list(n * n) ? plain_renameEditSql(c, found, sql, name, quote)
-                                   : SQLITE_INTERRUPT;
     if (!work_on_list(0)) return SQLITE_INTERRUPT;
     all = sqlite3_malloc64((n + 1) * sizeof *all);
     if (!all) return SQLITE_NOMEM;

@@ -16,8 +16,7 @@ static _Thread_local struct {
 
 static void *searches_keep(void *p)
 {
-    if (p && searches.depth > 0 && weight_value && work_is_bound() && !weight_value(p))
-        searches.over = true;
+    if (p && searches.depth > 0 && weight_value && !weight_value(p)) searches.over = true;
     return p;
 }
 

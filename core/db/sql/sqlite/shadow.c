@@ -116,8 +116,7 @@ void sqlite3MarkAllShadowTablesOf(sqlite3 *db, Table *t)
 int sqlite3IsReadOnly(Parse *p, Table *t, Trigger *trigger)
 {
     if (!p->pTriggerTab || !(t->tabFlags & TF_Shadow) ||
-        !(p->db->flags & SQLITE_Defensive) ||
-        (weight_since && !weight_since(DB_RULES_WORK_BOUND)))
+        !(p->db->flags & SQLITE_Defensive))
         return plain_sqlite3IsReadOnly(p, t, trigger);
     sqlite3ErrorMsg(p, "table %s may not be modified", t->zName);
     return 1;

@@ -227,7 +227,7 @@ static int vdbeSorterSort(SortSubtask *task, SorterList *list)
 {
     const VdbeSorter *sorter = task->pSorter;
     SorterRecord *first = (SorterRecord *)list->aMemory, *r;
-    bool integers = sorter->typeMask == SORTER_TYPE_INTEGER;
+    bool integers = sorter->typeMask & SORTER_TYPE_INTEGER;
     int rc = vdbeSortAllocUnpacked(task);
     u32 n = 0;
 

@@ -13,8 +13,7 @@
 
 static void temp_refuse_name(Parse *p, const Table *t, const char *name)
 {
-    if (p->db->init.busy || t->pSchema != p->db->aDb[1].pSchema || !work_is_bound())
-        return;
+    if (p->db->init.busy || t->pSchema != p->db->aDb[1].pSchema) return;
     if (sqlite3_strnicmp(name, "pragma_", 7) == 0 && pragmaLocate(name + 7))
         sqlite3ErrorMsg(p,
                         "a temporary table or view cannot be called %s, as SQLite has a "

@@ -27,7 +27,6 @@ void vacuum_keeps_rowids(sqlite3 *sqlite, bool on)
 /* Is that, from the schema table, to be run where the copy is made? */
 static int vacuum_makes(const char *sql)
 {
-    if (weight_since && !weight_since(DB_RULES_V16)) return strncmp(sql, "CRE", 3) == 0;
     return sqlite3_strnicmp(sql, "CRE", 3) == 0;
 }
 
@@ -37,7 +36,6 @@ SQLITE_PRIVATE int sqlite3RunVacuum(char **error, sqlite3 *db, int at,
 {
     enum { DESC_COUNTS = 4 }; /* from this format on */
 
-    if (!work_is_bound()) return plain_sqlite3RunVacuum(error, db, at, into);
     int rc = sqlite3Init(db, error); /* reads the format */
     if (rc != SQLITE_OK) return rc;
     u64 was = db->flags & SQLITE_LegacyFileFmt;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * Validation of values that full-text search trusts, although SQL or a loaded file can
- * supply them: cursor IDs and varints [sqlite-patches#security-fixes].
+ * supply them: cursor IDs, varints and page sizes [sqlite-patches#security-fixes].
  */
 
 /* An auxiliary function takes any integer as a cursor ID. An exhausted cursor has freed its
@@ -46,4 +46,12 @@ static inline bool validate_position(const u8 *list, int at, int size)
         sqlite3Fts5GetVarint32(list + at, &first);
     }
     return first != 1 || validate_varints(list, at, size, 3);
+}
+
+/* A leaf can exceed pgsz by a few varints, and its header has 16 bits for the size. */
+static inline int validate_page_bytes(const Fts5Config *config)
+{
+    enum { MAX_BYTES = 65536 - 64 };
+
+    return MIN(config->pgsz, MAX_BYTES);
 }

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include "core/db/sql/vector.h"
 /*
  * libSQL's vector values and their functions [vectors#functions].
  *
@@ -172,7 +173,7 @@ static void vector_print(sqlite3_context *context, struct vector v)
         sqlite3_str_appendf(&text, i ? ",%g" : "%g", number == 0 ? 0.0 : number);
     }
     sqlite3_str_appendchar(&text, 1, ']');
-    sqlite3ResultStrAccum(context, &text);
+    sqlite3_result_str(context, &text, SQLITE_XFER);
 }
 
 static void vector_to_text(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -272,11 +273,15 @@ static FuncDef *vector_find_function(sqlite3 *db, const char *name, int argc, u8
 
     if (found && !(db->init.busy && (found->funcFlags & SQLITE_FUNC_DIRECT)))
         return found;
-    if (db->init.busy ? argc == ANY_ARITY : !corrections_since(db, DB_RULES_VECTORS))
-        return found;
+    if (db->init.busy ? argc == ANY_ARITY : db->hides_vectors) return found;
     for (FuncDef *f = functions; f < functions + ArraySize(functions); f++)
         if ((f->nArg == argc || f->nArg < 0 || argc == ANY_ARITY) &&
             plain_sqlite3StrICmp(f->zName, name) == 0)
             return f;
     return found;
+}
+
+void vector_disable(sqlite3 *db)
+{
+    db->hides_vectors = 1;
 }

@@ -461,6 +461,6 @@ static Module *vector_search_find_module(sqlite3 *db, const char *name, Module *
 
     if (found ? found->pModule != &module : plain_sqlite3StrICmp(name, own_name) != 0)
         return found;
-    if (!corrections_since(db, DB_RULES_VECTORS)) return NULL;
+    if (db->hides_vectors) return NULL;
     return found ? found : sqlite3VtabCreateModule(db, own_name, &module, NULL, NULL);
 }

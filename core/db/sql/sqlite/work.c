@@ -26,15 +26,12 @@ enum {
 /* Not there in a program that has nothing but SQLite. */
 #pragma weak weight_work
 #pragma weak weight_little
-#pragma weak weight_moved
 #pragma weak weight_pause
 #pragma weak weight_all
 #pragma weak weight_inner
 #pragma weak weight_outer
 #pragma weak weight_inner_again
 #pragma weak weight_outer_exact
-#pragma weak weight_since
-#pragma weak weight_within
 #pragma weak weight_tree
 #pragma weak weight_search
 #pragma weak weight_change
@@ -61,13 +58,6 @@ static bool work_on_result(sqlite3_context *c, u64 bytes)
 static bool work_on_list(u64 n)
 {
     return meter_little(n * PLACE);
-}
-
-/* Before version 16, less work is counted, and an interrupted statement runs on to its
- * next jump, so it may still complete. */
-static bool work_is_bound(void)
-{
-    return meter_since(DB_RULES_WORK_BOUND);
 }
 
 /* --- memory ------------------------------------------------------------------------- */
@@ -112,9 +102,9 @@ static int nocaseCollatingFunc(void *unused, int n1, const void *p1, int n2,
 
     (void)unused;
     while (i < n && a[i] && sqlite3UpperToLower[a[i]] == sqlite3UpperToLower[b[i]]) i++;
-    if (i > PIECE || (i > FREE && work_is_bound()))
+    if (i > FREE)
         work_on((u64)i);
-    else if (i > SHORT && work_is_bound())
+    else if (i > SHORT)
         work_on_list((u64)i / PLACE);
     r = i < n ? sqlite3UpperToLower[a[i]] - sqlite3UpperToLower[b[i]] : 0;
     return r ? r : n1 - n2;
@@ -175,7 +165,6 @@ static void work_on_arguments(const sqlite3_context *c)
     enum { ARGUMENT = 64 };
     u64 n = 0;
 
-    if (!work_is_bound()) return;
     for (int i = 0; i < c->argc; i++)
         n += ARGUMENT +
              (c->argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)c->argv[i]->n : 0);
@@ -201,7 +190,7 @@ static void work_on_small(const sqlite3_context *c)
 
     for (int i = 0; i < c->argc && i < WORK_FEW; i++) n += work_small_bytes(c->argv[i]);
     n = n * TIMES / PLACE + work_passed * PASSED;
-    if (n > 0 && work_is_bound()) work_on_list(n);
+    if (n > 0) work_on_list(n);
 }
 
 /* The running LIKE or GLOB pays for the bytes that it examines, not for its arguments. */
@@ -246,7 +235,7 @@ static bool work_on_numbers(sqlite3_context *c, sqlite3_value **argv, u64 bytes_
 {
     u64 n = argv[0]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[0]->n / bytes_each : 0;
 
-    return !work_is_bound() || work_on_result(c, n * NUMBER);
+    return work_on_result(c, n * NUMBER);
 }
 
 /* For the number of a week the whole date is computed anew. */
@@ -265,7 +254,7 @@ static u64 work_conversions(const char *format)
 
 static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    if (argc == 0 || !work_is_bound() ||
+    if (argc == 0 ||
         work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
                               NUMBER))
         plain_strftimeFunc(c, argc, argv);
@@ -274,7 +263,7 @@ static void strftimeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 /* format() has an argument for most, and what it puts there counts. */
 static void printfFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    if (argc == 0 || !work_is_bound() ||
+    if (argc == 0 ||
         work_on_result(c, work_conversions((const char *)sqlite3_value_text(argv[0])) *
                               NAMED))
         plain_printfFunc(c, argc, argv);
@@ -285,7 +274,7 @@ static void timediffFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     enum { DAYS = 5 };
 
-    if (work_is_bound()) work_on_list(DAYS * NUMBER / PLACE);
+    work_on_list(DAYS * NUMBER / PLACE);
     plain_timediffFunc(c, argc, argv);
 }
 
@@ -309,14 +298,14 @@ static void rtreenode(sqlite3_context *c, int argc, sqlite3_value **argv)
 /* To find a column, SQLite goes through all that the row has before it. */
 static void work_on_header(int columns)
 {
-    if (work_is_bound()) work_on_list((u64)columns);
+    work_on_list((u64)columns);
 }
 
 static void work_on_values(int n)
 {
     enum { VALUE = 2 }; /* places */
 
-    if (work_is_bound()) work_on_list((u64)n * VALUE);
+    work_on_list((u64)n * VALUE);
 }
 
 /* Each of the words behind a date; 'utc' tries several times. */
@@ -325,9 +314,8 @@ static int parseModifier(sqlite3_context *c, const char *text, int n, DateTime *
 {
     enum { MODIFIER = 24 }; /* places */
 
-    if (work_is_bound()) work_on_list(MODIFIER);
-    return plain_parseModifier(c, text, n, date, at) &&
-           additions_modify_date(c, text, date);
+    work_on_list(MODIFIER);
+    return plain_parseModifier(c, text, n, date, at);
 }
 
 /* For integrity_check and quick_check, which go through a tree in one step. */
@@ -335,7 +323,7 @@ static int checkRef(IntegrityCk *check, Pgno page)
 {
     enum { CHECKED = 2048 };
 
-    if (work_is_bound() && !work_on_list(CHECKED / PLACE)) return 1;
+    if (!work_on_list(CHECKED / PLACE)) return 1;
     return plain_checkRef(check, page);
 }
 
@@ -402,7 +390,7 @@ int sqlite3BtreeIndexMoveto(BtCursor *c, UnpackedRecord *key, int *result)
  * paid for otherwise: when it is read differs from node to node. */
 static void work_on_scan(const BtCursor *c)
 {
-    if (meter_current && !c->pBtree->db->init.busy && meter_since(DB_RULES_SCANS_COUNT))
+    if (meter_current && !c->pBtree->db->init.busy)
         (void)work_on_search(c, SQLITE_OK, true);
 }
 
@@ -423,7 +411,7 @@ static int freePage2(BtShared *bt, MemPage *page, Pgno number)
 {
     enum { FREED = 1024 };
 
-    if (work_is_bound()) work_on_list(FREED / PLACE);
+    work_on_list(FREED / PLACE);
     return plain_freePage2(bt, page, number);
 }
 
@@ -434,7 +422,6 @@ static void work_on_cursors(const BtShared *bt)
     enum { FEW = 32, CURSOR = 64 };
     u64 n = 0;
 
-    if (!work_is_bound()) return;
     for (const BtCursor *c = bt->pCursor; c; c = c->pNext) n++;
     if (n > FEW) work_on_list(n * CURSOR / PLACE);
 }
@@ -463,7 +450,7 @@ int sqlite3PagerWrite(PgHdr *page)
                  ? weight_change(page->pgno, page->pPager->dbSize)
                  : SQLITE_OK;
 
-    if (n > FEW && work_is_bound()) work_on_list(n);
+    if (n > FEW) work_on_list(n);
     return rc == SQLITE_OK ? plain_sqlite3PagerWrite(page) : rc;
 }
 
@@ -537,7 +524,7 @@ int sqlite3Reprepare(Vdbe *p)
     int rc;
 
     if (!weight_pause) return plain_sqlite3Reprepare(p);
-    if (p->expmask && work_is_bound() && weight_inner(&plan)) {
+    if (p->expmask && weight_inner(&plan)) {
         rc = plain_sqlite3Reprepare(p);
         if (weight_inner_again(&plan)) {
             sqlite3OomClear(p->db);
@@ -689,7 +676,6 @@ static int whereShortCut(WhereLoopBuilder *b)
 
 static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
-    enum { OLD_FREE = 65536 };
     bool skips = work_like_skips(c, argv);
 
     if (skips && !work_like_is_stored(c)) {
@@ -705,9 +691,8 @@ static void likeFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
         return;
     }
     like_work = 0;
-    like_counts = work_is_bound();
-    if (!like_counts && product > OLD_FREE) work_on(2 * product);
-    like_is_light = meter_current && meter_since(DB_RULES_LIGHTER_SCANS);
+    like_counts = true;
+    like_is_light = meter_current != NULL;
     plain_likeFunc(c, argc, argv);
     like_is_light = false;
     like_counts = false;
@@ -750,7 +735,7 @@ static int wherePathSolver(WhereInfo *w, LogEst rows)
     u64 plans = w->nLevel > 2 ? PLANS : w->nLevel, ways = 0;
 
     for (const WhereLoop *l = w->pLoops; l; l = l->pNextLoop) ways++;
-    if (work_is_bound()) work_on(w->nLevel * plans * ways * PAIR);
+    work_on(w->nLevel * plans * ways * PAIR);
     if (w->pParse->db->flags & LIKE_SKIPS_BLOBS) work_like_keep_for_blobs(&w->sWC);
     return plain_wherePathSolver(w, rows);
 }
@@ -774,8 +759,7 @@ static void work_on_constraint(const Parse *p)
     enum { INDEX = 4 }; /* places */
     u64 n = cost_constraint(p->pNewTable);
 
-    if (!p->db->init.busy && (!weight_since || weight_since(DB_RULES_CONSTRAINTS_COUNT)))
-        work_on_list(n * INDEX);
+    if (!p->db->init.busy) work_on_list(n * INDEX);
 }
 
 void sqlite3AddNotNull(Parse *parse, int on_error)
@@ -820,9 +804,9 @@ static u64 work_alike(const Expr *a, const Expr *b)
 /* When in doubt two expressions differ: so they do as soon as it was too much. */
 int sqlite3ExprCompare(const Parse *parse, const Expr *a, const Expr *b, int table)
 {
-    enum { PAIR = 4 }; /* places; one before DB_RULES 16 */
+    enum { PAIR = 4 }; /* places */
 
-    return work_on_list((work_is_bound() ? PAIR : 1) + work_alike(a, b) / PLACE)
+    return work_on_list(PAIR + work_alike(a, b) / PLACE)
                ? plain_sqlite3ExprCompare(parse, a, b, table)
                : 2;
 }
@@ -907,8 +891,7 @@ static int nodeAcquire(Rtree *t, i64 number, RtreeNode *parent, RtreeNode **out)
 {
     *out = NULL;
     if (climbs > 0 && --climbs == 0) return SQLITE_CORRUPT_VTAB;
-    if (work_is_bound() && !work_on_list((u64)(t->iNodeSize / t->nBytesPerCell)))
-        return SQLITE_INTERRUPT;
+    if (!work_on_list((u64)(t->iNodeSize / t->nBytesPerCell))) return SQLITE_INTERRUPT;
     return plain_nodeAcquire(t, number, parent, out);
 }
 
@@ -918,7 +901,7 @@ static int fixLeafParent(Rtree *t, RtreeNode *leaf)
 {
     int rc;
 
-    climbs = work_is_bound() ? RTREE_MAX_DEPTH : 0;
+    climbs = RTREE_MAX_DEPTH;
     rc = plain_fixLeafParent(t, leaf);
     climbs = 0;
     return rc;
@@ -928,7 +911,7 @@ static int fixLeafParent(Rtree *t, RtreeNode *leaf)
 static int splitNodeStartree(Rtree *t, RtreeCell *cells, int n, RtreeNode *left,
                              RtreeNode *right, RtreeCell *left_box, RtreeCell *right_box)
 {
-    if (n > RTREE_MAXCELLS + 1 && work_is_bound()) return SQLITE_CORRUPT_VTAB;
+    if (n > RTREE_MAXCELLS + 1) return SQLITE_CORRUPT_VTAB;
     return plain_splitNodeStartree(t, cells, n, left, right, left_box, right_box);
 }
 
@@ -948,13 +931,6 @@ static int jsonTranslateTextToBlob(JsonParse *p, u32 at)
     return plain_jsonTranslateTextToBlob(p, at);
 }
 
-/* Whatever is looked for, counted or checked: each value on the way. */
-static u32 jsonbPayloadSize(const JsonParse *p, u32 at, u32 *size)
-{
-    work_passed++;
-    return plain_jsonbPayloadSize(p, at, size);
-}
-
 /* json_each() and json_tree() are no functions, which pay when they have ended. */
 static int jsonEachFilter(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
                           sqlite3_value **argv)
@@ -967,8 +943,7 @@ static int jsonEachFilter(sqlite3_vtab_cursor *c, int index, const char *text, i
     begun = levels_begin(db);
     rc = plain_jsonEachFilter(c, index, text, argc, argv);
     levels_end(db, begun);
-    if (rc == SQLITE_OK && work_is_bound() && !work_on_list(work_passed * PASSED))
-        rc = SQLITE_INTERRUPT;
+    if (rc == SQLITE_OK && !work_on_list(work_passed * PASSED)) rc = SQLITE_INTERRUPT;
     return rc;
 }
 
@@ -1026,13 +1001,8 @@ static bool work_on_paths(sqlite3_context *c, int argc, sqlite3_value **argv, bo
     for (int i = 2; puts && i < argc; i += 2)
         size += PLACE + (argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[i]->n : 0);
     n = size * (u64)(argc - 1);
-    if (!work_is_bound()) {
-        if (n <= (u64)1 << 33) return work_on_result(c, n);
-    } else if (!work_on_result(c, n)) {
-        return false;
-    } else if (n <= (u64)1 << 28) {
-        return true;
-    }
+    if (!work_on_result(c, n)) return false;
+    if (n <= (u64)1 << 28) return true;
     sqlite3_result_error(c, "the JSON is too large for so many paths", -1);
     return false;
 }
@@ -1041,25 +1011,14 @@ static bool work_on_paths(sqlite3_context *c, int argc, sqlite3_value **argv, bo
  * place where it may end. */
 static int jsonEachPathLength(JsonEachCursor *p)
 {
-    char *z = p->path.zBuf;
-    u32 n = p->path.nUsed, at, size = 0;
+    u64 n = p->path.nUsed, ends = 0;
 
-    if (p->iRowid != 0 || !p->bRecursive) return plain_jsonEachPathLength(p);
-    while (n > 1) {
-        char end = z[--n];
-
-        if (end != '[' && end != '.') continue;
-        if (!work_on_list(1 + n / PLACE)) {
-            sqlite3_interrupt(p->db);
-            break;
-        }
-        z[n] = 0;
-        at = jsonLookupStep(&p->sParse, 0, z + 1, 0);
-        z[n] = end;
-        if (JSON_LOOKUP_ISERROR(at)) continue;
-        if (at + jsonbPayloadSize(&p->sParse, at, &size) == p->i) break;
-    }
-    return (int)n;
+    for (u64 i = 0; p->iRowid == 0 && p->bRecursive && i < n; i++)
+        ends += p->path.zBuf[i] == '[' || p->path.zBuf[i] == '.';
+    if (ends == 0 || work_on_list(ends * (1 + n / 2 / PLACE)))
+        return plain_jsonEachPathLength(p);
+    sqlite3_interrupt(p->db);
+    return 1;
 }
 
 static void jsonExtractFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
@@ -1072,7 +1031,6 @@ static bool work_on_depths(sqlite3_context *c, int argc, sqlite3_value **argv)
 {
     u64 n = 0;
 
-    if (!work_is_bound()) return true;
     for (int i = 2; i < argc; i += 2) {
         const char *path = (const char *)sqlite3_value_text(argv[i - 1]);
         u64 size = argv[i]->flags & (MEM_Str | MEM_Blob) ? (u64)argv[i]->n : 0;
@@ -1095,8 +1053,7 @@ static void jsonSetFunc(sqlite3_context *c, int argc, sqlite3_value **argv)
 static void jsonPrettyIndent(JsonPretty *p)
 {
     if (p->szIndent == 0) return;
-    if (weight_since && weight_since(DB_RULES_SORTS_COUNT))
-        (void)work_on_list(p->nIndent);
+    (void)work_on_list(p->nIndent);
     plain_jsonPrettyIndent(p);
 }
 
@@ -1132,8 +1089,7 @@ static int sqlite3Fts3PendingTermsFlush(Fts3Table *t)
 {
     enum { FEW = 32 };
 
-    if (t->nIndex > FEW && work_is_bound())
-        (void)work_on_list((u64)t->nIndex * 2 * EMPTY);
+    if (t->nIndex > FEW) (void)work_on_list((u64)t->nIndex * 2 * EMPTY);
     return plain_sqlite3Fts3PendingTermsFlush(t);
 }
 
@@ -1143,7 +1099,7 @@ static int sqlite3Fts5ExprPopulatePoslists(Fts5Config *c, Fts5Expr *e,
                                            Fts5PoslistPopulator *to, int column,
                                            const char *text, int n)
 {
-    int rc = work_is_bound() ? work_on_places((u64)n / 2 * (u64)e->nPhrase) : SQLITE_OK;
+    int rc = work_on_places((u64)n / 2 * (u64)e->nPhrase);
 
     return rc ? rc : plain_sqlite3Fts5ExprPopulatePoslists(c, e, to, column, text, n);
 }
@@ -1159,7 +1115,7 @@ static int sqlite3Fts5Tokenize(Fts5Config *c, int flags, const char *text, int n
     if (flags == FTS5_TOKENIZE_DOCUMENT) copies += (u64)c->nPrefix;
     if (text && !work_on((u64)n * WORDS * copies)) return SQLITE_INTERRUPT;
     /* A row may have thousands of columns with nothing in them. */
-    if (n == 0 && work_is_bound() && !work_on_list(EMPTY)) return SQLITE_INTERRUPT;
+    if (n == 0 && !work_on_list(EMPTY)) return SQLITE_INTERRUPT;
     meter_count_allocations(true); /* each word that is new takes some memory */
     rc = plain_sqlite3Fts5Tokenize(c, flags, text, n, arg, token);
     meter_count_allocations(false);
@@ -1181,8 +1137,7 @@ static int fts5IndexTombstoneQuery(Fts5Data *page, int pages, u64 row)
     for (u64 at = row / (u64)pages % slots;
          n < slots && (memcmp)(page->p + 8 + at * size, NONE, size) != 0; n++)
         at = (at + 1) % slots;
-    if (n > FREE && work_is_bound() && !work_on_list(n))
-        return 0; /* and is interrupted */
+    if (n > FREE && !work_on_list(n)) return 0; /* and is interrupted */
     return plain_fts5IndexTombstoneQuery(page, pages, row);
 }
 
@@ -1192,24 +1147,21 @@ static void fts5IndexTombstoneRebuild(Fts5Index *index, Fts5StructureSegment *se
                                       Fts5Data *page, int number, int size, int *pages,
                                       Fts5Data ***out)
 {
-    bool counts = weight_all && work_is_bound();
-
-    if (counts) weight_all(true);
+    meter_count_allocations(true);
     plain_fts5IndexTombstoneRebuild(index, segment, page, number, size, pages, out);
-    if (counts) weight_all(false);
+    meter_count_allocations(false);
 }
 
 /* For a word that only begins so (a*): each that does, whatever else is looked for. */
 static void fts5MultiIterNext2(Fts5Index *index, Fts5Iter *i, int *new_word)
 {
-    if (work_is_bound() && !work_on(ENTRY) && index->rc == SQLITE_OK)
-        index->rc = SQLITE_INTERRUPT;
+    if (!work_on(ENTRY) && index->rc == SQLITE_OK) index->rc = SQLITE_INTERRUPT;
     plain_fts5MultiIterNext2(index, i, new_word);
 }
 
 int sqlite3Fts3SegReaderStep(Fts3Table *t, Fts3MultiSegReader *words)
 {
-    if (work_is_bound() && !work_on(ENTRY)) return SQLITE_INTERRUPT;
+    if (!work_on(ENTRY)) return SQLITE_INTERRUPT;
     return plain_sqlite3Fts3SegReaderStep(t, words);
 }
 
@@ -1333,7 +1285,7 @@ static int fts5SnippetScore(const Fts5ExtensionApi *api, Fts5Context *c, int siz
     enum { LOOK = 4 }; /* places */
     int n, rc = api->xInstCount(c, &n);
 
-    if (rc == SQLITE_OK) rc = work_on_places((u64)n * (work_is_bound() ? LOOK : 1));
+    if (rc == SQLITE_OK) rc = work_on_places((u64)n * LOOK);
     return rc ? rc
               : plain_fts5SnippetScore(api, c, size, seen, column, at, words, score,
                                        adjusted);
