@@ -270,7 +270,7 @@ static void allowed_refuse_call(sqlite3_context *ctx, int argc, sqlite3_value **
     const struct refused *r = sqlite3_user_data(ctx);
     char text[DB_WORDS_MAX];
 
-    if (r->c->runs_local && local_has_function(r->c, r->name)) {
+    if (r->c->runs_local && local_has_function(r->name)) {
         local_call(r->c, r->name, ctx, argc, argv);
         return;
     }
@@ -337,11 +337,7 @@ static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
     struct refused_table *t;
     char *columns;
 
-    (void)argc, (void)argv;
-    if (r->c->writer && r->c->ctx->rules < DB_RULES_V16) {
-        *error = allowed_why_refused(r);
-        return SQLITE_ERROR;
-    }
+    (void)argc, (void)argv, (void)error;
     bool was = weight_pause(true); /* once for each connection */
     int rc = allowed_columns_of(r, &columns, local.hidden);
     weight_pause(was);
@@ -353,7 +349,6 @@ static int allowed_refused_connect(sqlite3 *sqlite, void *refused, int argc,
     if (!(t = sqlite3_malloc(sizeof *t))) return SQLITE_NOMEM;
     *t = (struct refused_table){.local = local, .refused = r};
     *out = &t->local.base;
-    r->c->names_refused = true;
     return SQLITE_OK;
 }
 

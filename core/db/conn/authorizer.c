@@ -86,18 +86,6 @@ const struct db_pragma *authorizer_find_pragma(const char *name)
     return NULL;
 }
 
-/* The same, in the state machine version of the entry that is being applied. */
-static const struct db_pragma *authorizer_pragma_of(const struct db_conn *c,
-                                                    const char *name)
-{
-    static const struct db_pragma ignored = {"secure_delete", PRAGMA_IGNORED, NULL};
-
-    if (c->writer && c->ctx->rules < DB_RULES_SECURE_DELETE &&
-        strcasecmp(name, ignored.name) == 0)
-        return &ignored;
-    return authorizer_find_pragma(name);
-}
-
 static bool authorizer_is_whole_check(const char *pragma)
 {
     return strcasecmp(pragma, "integrity_check") == 0 ||
@@ -115,20 +103,20 @@ static bool authorizer_has_running_statement(sqlite3 *sqlite)
 }
 
 /* PRAGMA optimize has an argument that says what it does: 2 is to write, and 1 to list only
- * what it would.  In older entries it always did. */
+ * what it would.  */
 static void authorizer_note_optimize(struct db_conn *c, const char *value)
 {
     bool hex = value && value[0] == '0' && (value[1] | 0x20) == 'x';
     long long mask = value ? strtoll(value, NULL, hex ? 16 : 10) : 2;
 
-    c->seen.optimize = (mask & 3) == 2 || (c->writer && c->ctx->rules < DB_RULES_V16);
+    c->seen.optimize = (mask & 3) == 2;
     c->seen.samples = mask > 0 && (mask & FIGURES_OPTIMIZE_SAMPLES);
 }
 
 static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
                                        const char *value)
 {
-    const struct db_pragma *p = authorizer_pragma_of(c, name);
+    const struct db_pragma *p = authorizer_find_pragma(name);
     struct db_seen *seen = &c->seen;
 
     seen->pragma = true;
@@ -142,14 +130,10 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
         seen->pragma_of_node = true;
     /* db_optimize() runs in its place.  SQLite's own plan would fail for a table WITHOUT ROWID
      * whose collation is not here. */
-    if (is_optimize && seen->optimize && !c->internal &&
-        (!c->writer || c->ctx->rules >= DB_RULES_FIGURES_BOUND))
-        return SQLITE_IGNORE;
+    if (is_optimize && seen->optimize && !c->internal) return SQLITE_IGNORE;
     if (!p) return SQLITE_OK;
     if (emulated_pragma_skips(c, p, value)) return SQLITE_IGNORE;
-    if (p->rule == PRAGMA_READ_ONLY && value &&
-        sql_is_off(value, value + strlen(value)) &&
-        (!c->writer || c->ctx->rules >= DB_RULES_HARMLESS_PRAGMAS))
+    if (p->rule == PRAGMA_READ_ONLY && value && sql_is_off(value, value + strlen(value)))
         return SQLITE_IGNORE;
     if (p->rule == PRAGMA_REFUSED || (p->rule == PRAGMA_READ_ONLY && value)) {
         seen->refused_pragma = p;
@@ -167,7 +151,7 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
     if (p->rule == PRAGMA_IGNORED) return SQLITE_IGNORE;
     bool held = strcmp(p->name, "case_sensitive_like") == 0 &&
                 authorizer_has_running_statement(c->sqlite);
-    if (held && c->writer && c->ctx->rules >= DB_RULES_LIKE_AT_ONCE) {
+    if (held && c->writer) {
         seen->like_is_held = true;
         seen->refused = "PRAGMA case_sensitive_like can't take effect while a virtual "
                         "table is in use: say it before the transaction";
@@ -206,7 +190,7 @@ static int authorizer_authorize_attach(struct db_conn *c, const char *file)
     /* An expression, a temporary database, or one in memory that others could share. */
     bool no_file =
         !file || !*file || (strncmp(file, "file:", 5) == 0 && strstr(file, "memory"));
-    if (no_file && (!c->writer || c->ctx->rules >= DB_RULES_WRITES_TOLD_MORE))
+    if (no_file)
         return authorizer_refuse(
             c, "not authorized: ATTACH of anything but ':memory:', written just so, "
                "which a write may have for its request");
@@ -231,7 +215,6 @@ bool authorizer_refuses_vacuum(struct db_conn *c)
 {
     bool was = c->internal;
 
-    if (c->ctx->rules < DB_RULES_VACUUM_WHOLE) return false;
     schema_pay_for_look(c);
     c->internal = true;
     bool misread = own_misread(c->sqlite);
@@ -284,11 +267,10 @@ static const char *authorizer_why_not_interactive(const struct db_conn *c, int a
                                                   const char *schema)
 {
     const struct db_pragma *p =
-        action == SQLITE_PRAGMA && a && b ? authorizer_pragma_of(c, a) : NULL;
+        action == SQLITE_PRAGMA && a && b ? authorizer_find_pragma(a) : NULL;
 
-    if (c->ctx->rules >= DB_RULES_CONN_SETTINGS &&
-        (action == SQLITE_INSERT ||
-         (p && conn_settings_find(p->name) != CONN_SETTINGS_COUNT)))
+    if (action == SQLITE_INSERT ||
+        (p && conn_settings_find(p->name) != CONN_SETTINGS_COUNT))
         return NULL;
     /* Then it changes nothing, because a connection can only make it stricter. */
     if (p && strcmp(p->name, "secure_delete") == 0 &&
@@ -310,7 +292,6 @@ static const char *authorizer_why_not_interactive(const struct db_conn *c, int a
 static bool authorizer_lets_drop_cascade(const struct db_conn *c)
 {
     if (!c->writer) return false;
-    if (c->ctx->rules < DB_RULES_DROP_KEEPS_CHILDREN) return true;
     if (c->declined_keys) return false;
     if (!c->overlay) return c->chose_keys;
     return conn_settings_get(c->overlay, CONN_FOREIGN_KEYS) == 1 &&
@@ -340,10 +321,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     struct db_seen *seen = &c->seen;
 
     if (c->internal) return SQLITE_OK;
-    if (action == PROGRAM_JOINS_BY_NAME) {
-        if (c->writer && c->ctx->rules < DB_RULES_JOINS_BY_NAME) return SQLITE_OK;
-        action = SQLITE_READ;
-    }
+    if (action == PROGRAM_JOINS_BY_NAME) action = SQLITE_READ;
     const char *why =
         c->interactive ? authorizer_why_not_interactive(c, action, a, b, schema) : NULL;
     if (why) return authorizer_refuse(c, why);
@@ -372,7 +350,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_SELECT: seen->select = true; return SQLITE_OK;
     case SQLITE_FUNCTION:
         if (b && strcasecmp(b, "changes") == 0) seen->counts = true;
-        if (b && c->writer && local_has_function(c, b)) {
+        if (b && c->writer && local_has_function(b)) {
             seen->local = true;
             seen->local_any_table |= local_function_reads_tables(b);
         }

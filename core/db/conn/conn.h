@@ -39,7 +39,6 @@ struct db_conn {
     bool vacuuming;     /* VACUUM attaches its scratch database: the authorizer lets it */
     bool internal;      /* our own statements: the authorizer lets them pass */
     bool dirty;         /* settings were changed by a request: open it anew */
-    bool names_refused; /* it has connected a table that nobody may read (allowed.c) */
     bool interactive;   /* what it runs is part of a transaction of several requests */
     bool secure_delete; /* the cluster has that PRAGMA on */
     bool chose_keys;    /* a PRAGMA of the running request has turned foreign keys on */

@@ -8,15 +8,10 @@
 #include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
-static bool emulated_pragma_enabled(const struct db_conn *c)
-{
-    return c->overlay && (!c->writer || c->ctx->rules >= DB_RULES_CONN_SETTINGS);
-}
-
 bool emulated_pragma_skips(struct db_conn *c, const struct db_pragma *p,
                            const char *value)
 {
-    if (!emulated_pragma_enabled(c)) return false;
+    if (!c->overlay) return false;
     if (!value || strcmp(p->name, "query_only") != 0)
         return strcmp(p->name, "wal_checkpoint") == 0;
     c->seen.session_pragma = p;
@@ -43,8 +38,7 @@ static const char *emulated_pragma_query(const struct db_conn *c, const char *sq
 int emulated_pragma_prepare(struct db_conn *c, const char *sql, const char *end,
                             sqlite3_stmt **handle)
 {
-    const char *query =
-        emulated_pragma_enabled(c) ? emulated_pragma_query(c, sql, end) : NULL;
+    const char *query = c->overlay ? emulated_pragma_query(c, sql, end) : NULL;
 
     if (!query) return SQLITE_OK;
     sqlite3_finalize(*handle);

@@ -127,7 +127,7 @@ int functions_register(struct db_conn *c)
     };
     int rc = math_register(c->sqlite);
 
-    if (rc == SQLITE_OK) rc = search_register(c->sqlite, c);
+    if (rc == SQLITE_OK) rc = search_register(c->sqlite);
     for (size_t i = 0; i < sizeof table / sizeof *table && rc == SQLITE_OK; i++)
         rc = sqlite3_create_function_v2(c->sqlite, table[i].name, table[i].n_args,
                                         SQLITE_UTF8 | SQLITE_INNOCUOUS, c, table[i].fn,

@@ -16,7 +16,7 @@ bool local_is_query(enum db_word word, const char *sql, size_t len);
 /* The PREP_ flags of the node-local read that was just prepared. */
 unsigned local_flags(const struct db_conn *c, sqlite3_stmt *s);
 
-bool local_has_function(const struct db_conn *c, const char *name);
+bool local_has_function(const char *name);
 /* Whether it reads tables that only its arguments name. */
 bool local_function_reads_tables(const char *name);
 /* Evaluate SQLite's own function of that name. */

@@ -125,6 +125,6 @@ uint64_t stmt_hash_bytes(const void *data, size_t len);
 
 /* What running it takes besides its steps, as so many of them: a file or a module is set up, or
  * all statements have to be prepared again. */
-uint64_t stmt_setup_steps(const struct db_prep *p, uint32_t rules);
+uint64_t stmt_setup_steps(const struct db_prep *p);
 
 #endif

@@ -200,8 +200,7 @@ const char *words_of_sqlite(struct db_conn *c, const struct db_prep *p, int rc,
         return "table sqlite_master may not be modified, as a damaged schema would stop "
                "every node: make a new table, copy the rows, drop the old one and rename "
                "the new";
-    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_NO_QUERY_SOLUTION) &&
-        (!c->writer || c->ctx->rules >= DB_RULES_WRITES_TOLD_MORE))
+    if (kind == SQLITE_ERROR && message_is(words, MESSAGE_NO_QUERY_SOLUTION))
         return words_name_collations(c, text);
     if (kind == SQLITE_ERROR && !c->writer &&
         message_is(words, MESSAGE_UNSAFE_VIRTUAL_TABLE)) {

@@ -227,7 +227,7 @@ static int call_check_name(struct db_conn *c, char *name)
 
 /* These work only with OVER or on an FTS5 table, so a plain call can only mean the
  * application's. The mask has a bit for each number of arguments that SQLite's must keep. */
-static bool call_is_namesake(const struct db_conn *c, const char *name, unsigned *taken)
+static bool call_is_namesake(const char *name, unsigned *taken)
 {
     static const struct {
         const char *name;
@@ -238,7 +238,6 @@ static bool call_is_namesake(const struct db_conn *c, const char *name, unsigned
                      {"lead", 14},       {"lag", 14},       {"bm25", 0},
                      {"highlight", 0}};
 
-    if (c->ctx->rules < DB_RULES_CALL_NAMESAKES) return false;
     for (size_t i = 0; i < sizeof namesakes / sizeof *namesakes; i++) {
         if (sqlite3_stricmp(namesakes[i].name, name) != 0) continue;
         *taken = namesakes[i].taken;
@@ -276,7 +275,7 @@ static int call_register(struct db_conn *c, const struct db_value *v)
     }
     if (n >= FUNCTIONS_MAX) return SQLITE_MISUSE;
     unsigned taken = 0;
-    int rc = call_is_namesake(c, name, &taken) ? SQLITE_OK : call_check_name(c, name);
+    int rc = call_is_namesake(name, &taken) ? SQLITE_OK : call_check_name(c, name);
     if (rc != SQLITE_OK) return rc;
 
     struct call_function *f = malloc(sizeof *f + strlen(name) + 1);

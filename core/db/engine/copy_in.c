@@ -35,12 +35,12 @@ enum err db_copy_in(struct db *d, sqlite3 *from, const struct why *cause, struct
 enum err db_encode_empty(struct db *d, const char *encoding, struct why *why)
 {
     sqlite3 *empty = NULL;
-    bool keeps = d->ctx.rules >= DB_RULES_V16; /* what the text has said before */
+    /* It keeps the two numbers that the text may have set before. */
     char *sql = sqlite3_mprintf(
         "PRAGMA encoding=%Q; PRAGMA page_size=%d; CREATE TABLE t(a); DROP TABLE t;"
         "PRAGMA user_version=%lld; PRAGMA application_id=%lld",
-        encoding, DB_PAGE, keeps ? dbconn_int(d->w, "PRAGMA user_version") : 0,
-        keeps ? dbconn_int(d->w, "PRAGMA application_id") : 0);
+        encoding, DB_PAGE, dbconn_int(d->w, "PRAGMA user_version"),
+        dbconn_int(d->w, "PRAGMA application_id"));
     int rc = sql ? sqlite3_open(":memory:", &empty) : SQLITE_NOMEM;
 
     if (rc == SQLITE_OK) rc = sqlite3_exec(empty, sql, NULL, NULL, NULL);

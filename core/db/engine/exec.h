@@ -166,7 +166,7 @@ void exec_end_left_open(struct run *r);
 void exec_set_back(struct run *r, const struct db_setting *were, size_t n);
 void exec_run_string(struct run *r, const struct db_stmt *in);
 void exec_count_anew(struct db *d);
-bool exec_is_as_committed(const struct run *r, const char *at, const char *end);
+bool exec_is_as_committed(const char *at, const char *end);
 void exec_tell_unprepared(struct run *r, int rc, const char *sql, const char *end);
 /* The stages of a statement loop. False: the string ends, and the error is reported.
  * A failure to prepare is left to the caller, in *rc. */

@@ -8,7 +8,7 @@
 
 static bool exec_has_call_table(const struct run *r, const struct db_stmt *in)
 {
-    return r->stateful && r->d->ctx.rules >= DB_RULES_CALL_TABLES && call_table_is_in(in);
+    return r->stateful && call_table_is_in(in);
 }
 
 static void exec_run_with_calls(struct run *r, struct db_stmt in)
@@ -108,10 +108,9 @@ void exec_prepare_replay(struct run *r)
     exec_stand_alone(r);
     if (r->fatal) return;
     r->session = true;
-    int rc =
-        r->d->ctx.rules >= DB_RULES_TEMP_PAGES && temp_image_is_partial(told->temp_len)
-            ? temp_image_map(r->d, told->temp, told->temp_len)
-            : temp_image_load(r->d, told->temp, told->temp_len);
+    int rc = temp_image_is_partial(told->temp_len)
+                 ? temp_image_map(r->d, told->temp, told->temp_len)
+                 : temp_image_load(r->d, told->temp, told->temp_len);
     r->temp_misfits = temp_image_misfits(rc) && !db_whose_fault(r->d, rc);
     if (rc != SQLITE_OK && !r->temp_misfits)
         exec_set_fatal(r, rc, "restore TEMP objects");

@@ -62,7 +62,7 @@ void db_growth_set(struct db *d, bool exact)
     struct db_wal wal;
 
     if (exact) g->changed.most = d->ctx.max_changed;
-    if (d->ctx.max_pages == 0) { /* the entry of an older version */
+    if (d->ctx.max_pages == 0) {
         if (g->set != GROWTH_ANY) db_growth_lift(d);
         return;
     }

@@ -61,16 +61,7 @@ static const struct db_told *redo_copy_told(struct arena *a, const struct db_tol
 
     if (out && in->commit_ids_len > 0)
         out->commit_ids = arena_dup(a, in->commit_ids, in->commit_ids_len);
-    if (in->packed) {
-        if (out) out->packed = arena_dup(a, in->packed, in->packed_len);
-        return out;
-    }
-    struct db_step *steps = in->n ? arena_dup(a, in->steps, in->n * sizeof *steps) : NULL;
-
-    for (size_t i = 0; steps && i < in->n; i++)
-        if (steps[i].n_ids > 0)
-            steps[i].ids = arena_dup(a, steps[i].ids, steps[i].n_ids * sizeof(int64_t));
-    if (out) out->steps = steps;
+    if (out && in->packed_len > 0) out->packed = arena_dup(a, in->packed, in->packed_len);
     return out;
 }
 

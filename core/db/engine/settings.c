@@ -60,7 +60,7 @@ void db_settings_after_load(struct db *d)
     size_t kept = 0;
 
     pthread_mutex_lock(&s->lock);
-    for (size_t i = 0; d->ctx.rules >= DB_RULES_LOAD_KEEPS_PROTECTION && i < s->n; i++)
+    for (size_t i = 0; i < s->n; i++)
         if (settings_protects_data(&s->set[i])) s->set[kept++] = s->set[i];
     s->n = kept;
     pthread_mutex_unlock(&s->lock);
@@ -151,26 +151,6 @@ static void settings_see_secure_delete(struct db_conn *c, const struct db_pragma
     settings_use_secure_delete(c, value);
 }
 
-void db_settings_use_version(struct db *d, uint32_t rules)
-{
-    const struct db_pragma *p = authorizer_find_pragma(SECURE_DELETE);
-    struct db_settings *s = &d->settings;
-    size_t i = 0;
-
-    while (i < s->n && s->set[i].pragma != p) i++;
-    if (i == s->n || rules >= DB_RULES_SECURE_DELETE) return;
-    pthread_mutex_lock(&s->lock);
-    memmove(&s->set[i], &s->set[i + 1], (s->n - i - 1) * sizeof *s->set);
-    s->n--;
-    pthread_mutex_unlock(&s->lock);
-    atomic_fetch_add(&d->replaced, 1);
-    settings_use_secure_delete(d->w, "0");
-    logger_warn(
-        d->logger, "db",
-        "PRAGMA secure_delete has ended, because a node runs an older release; set it "
-        "again when all nodes are upgraded");
-}
-
 /* Settings are made while SQLite reads the text: also by EXPLAIN, and before an error
  * behind them. */
 bool db_settings_see(struct db_conn *c)
@@ -181,8 +161,7 @@ bool db_settings_see(struct db_conn *c)
     if (!p) return false;
     /* What the connection has may be what a string that failed has set.  In a transaction
      * this PRAGMA does nothing. */
-    if (c->db->ctx.rules >= DB_RULES_V16 && strcmp(p->name, "foreign_keys") == 0 &&
-        !sqlite3_get_autocommit(c->sqlite))
+    if (strcmp(p->name, "foreign_keys") == 0 && !sqlite3_get_autocommit(c->sqlite))
         return false;
     if (strcmp(p->name, SECURE_DELETE) == 0) {
         settings_see_secure_delete(c, p);

@@ -161,12 +161,7 @@ bool step_list_next(struct step_cursor *c)
         if (c->offset != c->told->packed_len) c->error = ERR_CORRUPT;
         return false;
     }
-    if (c->told->packed) {
-        c->error = step_list_unpack(c);
-    } else {
-        c->stmt = c->stmts[c->n_read];
-        c->step = c->told->steps[c->n_read];
-    }
+    c->error = step_list_unpack(c);
     c->n_read++;
     return !c->error;
 }

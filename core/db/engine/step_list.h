@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Step list: the packed steps of an interactive transaction, since DB_RULES_REPEATED_STEPS.
+ * Step list: the packed steps of an interactive transaction.
  *
  * The entry's statements are templates: SQL and parameter names, without values. A step is
  *
@@ -49,7 +49,7 @@ struct step_list { /* all zeros: empty */
 void step_list_add(struct step_list *list, size_t template_index,
                    const struct db_stmt *in, const struct db_step *step);
 
-/* Reads the steps of an entry in either format. Set the first two members, and zero the rest. */
+/* Reads the steps of an entry. Set the first two members, and zero the rest. */
 struct step_cursor {
     const struct db_told *told;
     const struct db_stmt *stmts;

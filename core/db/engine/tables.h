@@ -26,7 +26,7 @@ enum { TABLES_SLOTS = 64 * (DB_TABLES_BITS - 2) }; /* a slot lies within one bit
 struct sqlite3_stmt;
 
 struct db_tables {
-    bool known; /* the next is; not while entries go by older rules */
+    bool known; /* the next is; not before the first entry with statements */
     uint64_t changed_at[DB_TABLES_BITS];
     struct tables_highest {
         _Atomic uint64_t table, index;

@@ -828,7 +828,7 @@ static bool dump_is_behind(struct dump *d, const char *name, const char *owner)
     if (s && sqlite3_step(s) == SQLITE_ROW) {
         const char *made = (const char *)sqlite3_column_text(s, 0);
 
-        if (made && sql_virtual(DB_RULES, made, strlen(made), &v)) {
+        if (made && sql_virtual(made, strlen(made), &v)) {
             own = own_keeps(v.module, made, name + strlen(owner));
             free(v.name);
             free(v.module);
@@ -871,7 +871,7 @@ static void dump_put_virtual(struct dump *d, const char *name, const char *sql)
     size_t n = sql_statement(sql, strlen(sql), &closing);
     struct db_virtual_text v;
 
-    if (sql_virtual(DB_RULES, sql, strlen(sql), &v)) {
+    if (sql_virtual(sql, strlen(sql), &v)) {
         n = v.len;
         if (!dump_has_module(d, v.module)) {
             dump_put(d, "-- This node does not have the module of the next table: ");

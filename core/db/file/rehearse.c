@@ -102,7 +102,7 @@ static struct db_rehearsal *rehearse_begin_like(const struct db_rehearsal *as)
     int rc = sqlite3_open(":memory:", &r->sqlite);
     if (rc == SQLITE_OK) limits_set(r->sqlite, true); /* as where a dump is loaded */
     if (rc == SQLITE_OK) rc = math_register(r->sqlite);
-    if (rc == SQLITE_OK) rc = search_register(r->sqlite, NULL);
+    if (rc == SQLITE_OK) rc = search_register(r->sqlite);
     if (rc == SQLITE_OK) trust_harden(r->sqlite);
     if (rc == SQLITE_OK && allowance_here())
         sqlite3_progress_handler(r->sqlite, 1000, dbfile_progress, allowance_here());

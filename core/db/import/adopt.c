@@ -116,13 +116,6 @@ static const struct {
     {"sqlite_stat2", "CREATE TABLE IF NOT EXISTS sqlite_stat2(tbl,idx,sampleno,sample)"},
 };
 
-/* To entries of older versions the last was unknown. */
-static size_t adopt_count_own_tables(const struct db_conn *c)
-{
-    return sizeof own_tables / sizeof *own_tables -
-           (c->ctx->rules < DB_RULES_SCRIPT_STAT2);
-}
-
 static void adopt_free_all(struct adopted *t)
 {
     for (struct adopted *next; t; t = next) {
@@ -151,8 +144,7 @@ static void adopt_count_noted(const struct adopt *a, const char *name)
     enum { BYTES_PER_STEP = 64 };
     struct db_steps *steps = a->host.steps;
 
-    if (steps->rules >= DB_RULES_SCRIPT_NOTES_COUNT)
-        steps->used += 1 + (name ? strlen(name) / BYTES_PER_STEP : 0);
+    steps->used += 1 + (name ? strlen(name) / BYTES_PER_STEP : 0);
 }
 
 /* Before something is done for one more of them.  ADOPT_REFUSED: the entry ends here. */
@@ -162,9 +154,7 @@ static enum adopt_result adopt_turn_to(const struct adopt *a, const struct adopt
     struct db_steps *steps = a->host.steps;
 
     adopt_count_noted(a, t->name);
-    if (!steps_given_up(steps) &&
-        (steps->rules < DB_RULES_SCRIPT_NOTES_COUNT || steps->used < steps->limit))
-        return ADOPT_DONE;
+    if (!steps_given_up(steps) && steps->used < steps->limit) return ADOPT_DONE;
     *rc = SQLITE_INTERRUPT;
     return ADOPT_REFUSED;
 }
@@ -199,7 +189,7 @@ void adopt_fini(struct adopt *a, struct db_schema *schema)
 }
 
 /* Our own SQL may do more than others': so it must not run theirs, which would follow it as
- * triggers, or as what foreign keys do.  For entries of before DB_RULES 16 it did. */
+ * triggers, or as what foreign keys do.  */
 struct alone {
     int triggers, keys;
 };
@@ -210,7 +200,6 @@ static struct alone adopt_begin_alone(struct db_conn *c)
 
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, -1, &was.triggers);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &was.keys);
-    if (c->ctx->rules < DB_RULES_OUR_SQL_ALONE) return was;
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, NULL);
     sqlite3_db_config(c->sqlite, SQLITE_DBCONFIG_ENABLE_FKEY, 0, NULL);
     return was;
@@ -291,12 +280,10 @@ static bool adopt_ends(const char *sql, const char *end)
 }
 
 /* CREATE TABLE [IF NOT EXISTS] name(...) [WITHOUT ROWID], and no more. */
-static bool adopt_is_whole_table(const struct db_conn *c, const char *sql,
-                                 const char *end)
+static bool adopt_is_whole_table(const char *sql, const char *end)
 {
     struct db_token name;
 
-    if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
     if (!sql_take(&sql, end, "create") || !sql_take(&sql, end, "table")) return false;
     if (sql_take(&sql, end, "if") &&
         !(sql_take(&sql, end, "not") && sql_take(&sql, end, "exists")))
@@ -307,11 +294,10 @@ static bool adopt_is_whole_table(const struct db_conn *c, const char *sql,
 }
 
 /* INSERT [OR ...] INTO name[(...)] VALUES(...), ..., and no more. */
-static bool adopt_is_whole_row(const struct db_conn *c, const char *sql, const char *end)
+static bool adopt_is_whole_row(const char *sql, const char *end)
 {
     struct db_token t;
 
-    if (c->ctx->rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
     if (!sql_take(&sql, end, "insert")) return false;
     if (sql_take(&sql, end, "or") && !sql_take(&sql, end, "ignore") &&
         !sql_take(&sql, end, "replace") && !sql_take(&sql, end, "abort"))
@@ -329,28 +315,25 @@ static bool adopt_is_whole_row(const struct db_conn *c, const char *sql, const c
 
 /* The five values of a row of sqlite_schema.  False: they are not just texts and a
  * number, as dumps have them. */
-static bool adopt_schema_row(uint32_t rules, const char **p, const char *end,
-                             struct db_token values[5])
+static bool adopt_schema_row(const char **p, const char *end, struct db_token values[5])
 {
     struct db_token t;
 
-    if (!sql_token_by(rules, p, end, &t)) return false;
+    if (!sql_token(p, end, &t)) return false;
     if (sql_token_is(&t, "(")) { /* the columns, in the order that they have anyway */
         static const char *const names[] = {"type", ",",        "name", ",",   "tbl_name",
                                             ",",    "rootpage", ",",    "sql", ")"};
         for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-            if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, names[i]))
-                return false;
-        if (!sql_token_by(rules, p, end, &t)) return false;
+            if (!sql_token(p, end, &t) || !sql_token_is(&t, names[i])) return false;
+        if (!sql_token(p, end, &t)) return false;
     }
     if (!sql_token_is(&t, "values")) return false;
     for (int i = 0; i < 5; i++) {
-        if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, i ? "," : "("))
-            return false;
-        if (!sql_token_by(rules, p, end, &values[i])) return false;
+        if (!sql_token(p, end, &t) || !sql_token_is(&t, i ? "," : "(")) return false;
+        if (!sql_token(p, end, &values[i])) return false;
         if (i != 3 && (!values[i].quoted || *values[i].at != '\'')) return false;
     }
-    if (!sql_token_by(rules, p, end, &t) || !sql_token_is(&t, ")")) return false;
+    if (!sql_token(p, end, &t) || !sql_token_is(&t, ")")) return false;
     return adopt_ends(*p, end);
 }
 
@@ -436,9 +419,9 @@ static bool adopt_is_behind(const char *table, const char *virtual)
            !strchr(table + len + 1, '_');
 }
 
-static const char *adopt_dumped_values(const struct db_conn *c, const char *table,
-                                       const char *sql, const char *end);
-static const char *adopt_behind(uint32_t rules, const char *sql, const char *end);
+static const char *adopt_dumped_values(const char *table, const char *sql,
+                                       const char *end);
+static const char *adopt_behind(const char *sql, const char *end);
 static enum adopt_result adopt_prove_passed(struct db_conn *c, struct adopted *t,
                                             char text[ADOPT_TEXT], int *rc);
 
@@ -454,9 +437,9 @@ static void adopt_note_row(struct adopted *t, const char *sql, const char *end)
 
 /* Dumps of Python and rqlite have the rows of a virtual table twice, and those behind it say
  * all.  A row that comes later is another one, and the table is not there yet. */
-static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c,
-                                        const struct db_token *into, const char *sql,
-                                        const char *end, char text[ADOPT_TEXT], int *rc)
+static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_token *into,
+                                        const char *sql, const char *end,
+                                        char text[ADOPT_TEXT], int *rc)
 {
     char *name = sql_token_text(into);
     struct adopted *t = a->first;
@@ -471,26 +454,13 @@ static enum adopt_result adopt_pass_row(struct adopt *a, const struct db_conn *c
     }
     free(name);
     if (!t) return ADOPT_NOTHING;
-    if (!adopt_is_whole_row(c, sql, end)) return adopt_refuse(text, NOT_YET, t->name);
+    if (!adopt_is_whole_row(sql, end)) return adopt_refuse(text, NOT_YET, t->name);
     t->passed = true;
-    if (c->ctx->rules < DB_RULES_SCRIPT_PROVES) return ADOPT_DONE;
-    end = adopt_behind(c->ctx->rules, sql, end);
-    if (!adopt_dumped_values(c, t->name, sql, end))
+    end = adopt_behind(sql, end);
+    if (!adopt_dumped_values(t->name, sql, end))
         return adopt_refuse(text, NOT_YET, t->name);
     adopt_note_row(t, sql, end);
     return t->behind ? adopt_refuse(text, NOT_YET, t->name) : ADOPT_DONE;
-}
-
-/* sql_virtual(); before DB_RULES 16 one IF NOT EXISTS was none. */
-static bool adopt_read_virtual(const struct db_conn *c, const char *sql, size_t len,
-                               struct db_virtual_text *out)
-{
-    if (!sql_virtual(c->ctx->rules, sql, len, out)) return false;
-    if (!out->if_not_exists || c->ctx->rules >= DB_RULES_SCRIPT_IF_NOT_EXISTS)
-        return true;
-    free(out->name);
-    free(out->module);
-    return false;
 }
 
 static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
@@ -500,12 +470,9 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
     struct db_token v[5];
     struct db_virtual_text made;
     struct adopted *t;
-    const char *closing;
+    bool row = adopt_schema_row(&sql, end, v) && sql_token_is(&v[3], "0");
 
-    bool row = adopt_schema_row(c->ctx->rules, &sql, end, v) && sql_token_is(&v[3], "0");
-
-    if (row && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS &&
-        adopt_token_equals(&v[0], "trigger"))
+    if (row && adopt_token_equals(&v[0], "trigger"))
         return adopt_make_trigger(c, &v[4], text, rc);
     if (!row || !adopt_token_equals(&v[0], "table"))
         return adopt_refuse(text, "%s", ONLY_VIRTUAL);
@@ -516,12 +483,9 @@ static enum adopt_result adopt_note_virtual(struct adopt *a, struct db_conn *c,
         *rc = weight_lacks(SQLITE_NOMEM);
         return ADOPT_REFUSED;
     }
-    /* What lies behind its first statement is no part of it. */
-    if (c->ctx->rules < DB_RULES_SCRIPT_SEMICOLONS)
-        t->sql[sql_statement_by(c->ctx->rules, t->sql, strlen(t->sql), &closing)] = '\0';
-    bool ok = adopt_read_virtual(c, t->sql, strlen(t->sql), &made);
+    bool ok = sql_virtual(t->sql, strlen(t->sql), &made);
     if (ok) {
-        if (c->ctx->rules >= DB_RULES_SCRIPT_SEMICOLONS) t->sql[made.len] = '\0';
+        t->sql[made.len] = '\0'; /* what follows its first statement is no part of it */
         t->name = made.name;
         free(made.module);
         ok = adopt_token_equals(&v[1], t->name) && adopt_token_equals(&v[2], t->name) &&
@@ -548,10 +512,9 @@ static bool adopt_readable(struct db_conn *c, char text[ADOPT_TEXT])
     }
     schema_pay(c, 1);
     c->internal = true;
-    char *taken = own_taken(c->sqlite, c->ctx->rules, &rc);
+    char *taken = own_taken(c->sqlite, &rc);
     c->internal = was;
-    bool fits =
-        c->ctx->rules < DB_RULES_SCRIPT_SCHEMA_LIMITED || !schema_too_large(c->sqlite);
+    bool fits = !schema_too_large(c->sqlite);
     if (!taken && rc == SQLITE_OK && fits) return true;
     if (!taken && rc == SQLITE_OK)
         sqlite3_snprintf(ADOPT_TEXT, text, "%s", DB_SCHEMA_TOO_LARGE);
@@ -672,7 +635,7 @@ static enum adopt_result adopt_look_if_whole(struct db_conn *c, const struct ado
     bool was = c->internal;
     sqlite3_stmt *s = NULL;
 
-    if (!adopt_read_virtual(c, t->sql, strlen(t->sql), &made)) {
+    if (!sql_virtual(t->sql, strlen(t->sql), &made)) {
         *rc = weight_lacks(SQLITE_NOMEM); /* that it is one was seen before */
         return ADOPT_REFUSED;
     }
@@ -736,8 +699,7 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
     if (result == ADOPT_DONE && !adopt_readable(c, text)) result = ADOPT_REFUSED;
     for (struct adopted *t = a->first; t && result == ADOPT_DONE; t = t->next) {
         result = adopt_turn_to(a, t, rc);
-        if (result == ADOPT_DONE && c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL)
-            result = adopt_look_if_whole(c, t, text, rc);
+        if (result == ADOPT_DONE) result = adopt_look_if_whole(c, t, text, rc);
         if (result == ADOPT_DONE && !t->rebuilt)
             result = adopt_mend_digits(a, c, t, text, rc);
         if (result == ADOPT_DONE && t->rows) result = adopt_prove_passed(c, t, text, rc);
@@ -760,19 +722,19 @@ static enum adopt_result adopt_make_owed(struct adopt *a, struct db_conn *c,
 
 /* --- statements ------------------------------------------------------------------- */
 
-static const char *adopt_behind(uint32_t rules, const char *sql, const char *end)
+static const char *adopt_behind(const char *sql, const char *end)
 {
     const char *closing;
 
-    sql += sql_statement_by(rules, sql, (size_t)(end - sql), &closing);
+    sql += sql_statement(sql, (size_t)(end - sql), &closing);
     return sql < end ? sql + 1 : end;
 }
 
 /* The name behind INSERT ... INTO or CREATE TABLE ..., as *t; *sql is behind it. */
-static bool adopt_named(uint32_t rules, const char **sql, const char *end,
-                        const char *const *words, struct db_token *t)
+static bool adopt_named(const char **sql, const char *end, const char *const *words,
+                        struct db_token *t)
 {
-    while (sql_token_by(rules, sql, end, t)) {
+    while (sql_token(sql, end, t)) {
         size_t i = 0;
         while (words[i] && !sql_token_is(t, words[i])) i++;
         if (!words[i]) return true;
@@ -797,12 +759,10 @@ static enum adopt_result adopt_make_own_table(struct db_conn *c,
                                               const struct db_token *name,
                                               char text[ADOPT_TEXT], int *rc)
 {
-    for (size_t i = 0; i < adopt_count_own_tables(c); i++) {
+    for (size_t i = 0; i < sizeof own_tables / sizeof *own_tables; i++) {
         if (!adopt_token_equals(name, own_tables[i].name)) continue;
         /* Its dump may name it for each table, and the schema is as large. */
-        if (c->ctx->rules >= DB_RULES_SCHEMA_READ_SELDOM &&
-            adopt_is_there(c, own_tables[i].name))
-            return ADOPT_DONE;
+        if (adopt_is_there(c, own_tables[i].name)) return ADOPT_DONE;
         *rc = adopt_exec_on_schema(c, own_tables[i].make, text);
         schema_changed(c->schema);
         return *rc == SQLITE_OK ? ADOPT_DONE : ADOPT_REFUSED;
@@ -817,7 +777,7 @@ int adopt_missing(struct db_conn *c)
     char text[ADOPT_TEXT];
 
     if (strncmp(said, missing, sizeof missing - 1) != 0) return SQLITE_NOTFOUND;
-    for (size_t i = 0; i < adopt_count_own_tables(c); i++)
+    for (size_t i = 0; i < sizeof own_tables / sizeof *own_tables; i++)
         if (sqlite3_stricmp(said + sizeof missing - 1, own_tables[i].name) == 0)
             return adopt_exec_on_schema(c, own_tables[i].make, text);
     return SQLITE_NOTFOUND;
@@ -967,28 +927,22 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
     struct db_token name;
 
     if (message_is(said, MESSAGE_SEQUENCE_NOT_DROPPABLE)) {
-        if (c->ctx->rules < DB_RULES_SCRIPT_MORE_FORMS) return false;
         /* Navicat and Adminer drop and recreate it, but some of their dumps then only
          * update it. So its rows stay until the dump inserts others. */
         a->brings = a->tells = a->drops = true;
         return true;
     }
-    if (c->ctx->rules >= DB_RULES_SCRIPT_DROPS_BEHIND && adopt_passes_drop(a, said))
-        return true;
-    if (!message_is(said, MESSAGE_RESERVED_NAME) ||
-        !sql_token_by(c->ctx->rules, &sql, end, &name) ||
-        !sql_token_is(&name, "create") ||
-        !adopt_named(c->ctx->rules, &sql, end, create_words, &name) ||
-        !adopt_is_whole_table(c, begin, end))
+    if (adopt_passes_drop(a, said)) return true;
+    if (!message_is(said, MESSAGE_RESERVED_NAME) || !sql_token(&sql, end, &name) ||
+        !sql_token_is(&name, "create") || !adopt_named(&sql, end, create_words, &name) ||
+        !adopt_is_whole_table(begin, end))
         return false;
-    for (size_t i = 0; i < adopt_count_own_tables(c); i++)
+    for (size_t i = 0; i < sizeof own_tables / sizeof *own_tables; i++)
         if (adopt_token_equals(&name, own_tables[i].name)) return true;
     if (sqlite3_strnicmp(message_after(said, MESSAGE_RESERVED_NAME), "sqlite_", 7) == 0)
         return false;
-    /* Any other name is of a table behind a virtual one.  Before DB_RULES 16 what the
-     * statement makes was always taken for what the module has made. */
-    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS ||
-        adopt_lists_made(a, c, &name, sql, end,
+    /* Any other name is of a table behind a virtual one.  */
+    if (adopt_lists_made(a, c, &name, sql, end,
                          sql_contains(begin, (size_t)(name.at - begin), "exists")))
         return true;
     adopt_fail_again(c, begin, len);
@@ -1006,40 +960,37 @@ static bool adopt_is_escape(const struct db_token *t)
 
 /* Nothing but values, as in a dump: whatever else there is has no business there.  The names
  * of their columns may come before. */
-static bool adopt_only_values(const struct db_conn *c, const char *sql, const char *end)
+static bool adopt_only_values(const char *sql, const char *end)
 {
     struct db_token t;
-    bool more = sql_token_by(c->ctx->rules, &sql, end, &t);
+    bool more = sql_token(&sql, end, &t);
 
-    if (more && sql_token_is(&t, "(") && c->ctx->rules >= DB_RULES_SCRIPT_MORE_FORMS) {
-        while (more && !sql_token_is(&t, ")"))
-            more = sql_token_by(c->ctx->rules, &sql, end, &t);
-        more = sql_token_by(c->ctx->rules, &sql, end, &t);
+    if (more && sql_token_is(&t, "(")) {
+        while (more && !sql_token_is(&t, ")")) more = sql_token(&sql, end, &t);
+        more = sql_token(&sql, end, &t);
     }
     if (!more || !sql_token_is(&t, "values")) return false;
-    while (sql_token_by(c->ctx->rules, &sql, end, &t))
+    while (sql_token(&sql, end, &t))
         if (!(t.quoted ? *t.at == '\'' : strchr("(),.+-0123456789", *t.at) != NULL) &&
-            !sql_token_is(&t, "x") && !sql_token_is(&t, "null") &&
-            !(c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS && adopt_is_escape(&t)))
+            !sql_token_is(&t, "x") && !sql_token_is(&t, "null") && !adopt_is_escape(&t))
             return false;
     return true;
 }
 
 /* Where VALUES stands, if the statement is a row for that virtual table as a dump has it: no
  * command to its module, and without a number.  Else NULL. */
-static const char *adopt_dumped_values(const struct db_conn *c, const char *table,
-                                       const char *sql, const char *end)
+static const char *adopt_dumped_values(const char *table, const char *sql,
+                                       const char *end)
 {
     const char *const hidden[] = {table, "rowid", "_rowid_", "oid", "docid"};
     struct db_token t;
 
     (void)sql_first(&sql, (size_t)(end - sql));
     const char *at = sql;
-    if (!adopt_named(c->ctx->rules, &at, end, insert_words, &t) ||
-        !adopt_token_equals(&t, table))
+    if (!adopt_named(&at, end, insert_words, &t) || !adopt_token_equals(&t, table))
         return NULL;
     end = sql + sql_first(&sql, (size_t)(end - sql));
-    if (!adopt_is_whole_row(c, sql, end) || !adopt_only_values(c, at, end)) return NULL;
+    if (!adopt_is_whole_row(sql, end) || !adopt_only_values(at, end)) return NULL;
     const char *values = at;
     (void)adopt_take_list(&values, end);
     while (sql_token(&at, values, &t))
@@ -1088,8 +1039,8 @@ static bool adopt_has_rows(struct db_conn *c, const struct adopted *t, int *rc)
 
     *rc = SQLITE_OK;
     for (const char *at = t->rows; at < t->rows_end && *rc == SQLITE_OK;) {
-        const char *next = adopt_behind(c->ctx->rules, at, t->rows_end);
-        const char *values = adopt_dumped_values(c, t->name, at, next);
+        const char *next = adopt_behind(at, t->rows_end);
+        const char *values = adopt_dumped_values(t->name, at, next);
 
         c->steps->used += 1 + (uint64_t)(next - at) / 8;
         if (c->steps->used > c->steps->limit)
@@ -1128,7 +1079,6 @@ static enum adopt_result adopt_mend_digits(struct adopt *a, struct db_conn *c,
 {
     enum digits_found found;
 
-    if (c->ctx->rules < DB_RULES_SCRIPT_MENDS_DIGITS) return ADOPT_DONE;
     *rc = proof_mend_digits(c, t->name, &found);
     if (*rc != SQLITE_OK)
         return adopt_refuse_unproven(
@@ -1178,11 +1128,9 @@ static void adopt_foresee_rebuilds(struct adopt *a, struct db_conn *c, const cha
 {
     bool sees = true;
 
-    if (!a->first || c->ctx->rules < DB_RULES_SCRIPT_PROVES ||
-        sqlite3_get_autocommit(c->sqlite))
-        return;
+    if (!a->first || sqlite3_get_autocommit(c->sqlite)) return;
     while (sql < end && c->steps->used <= c->steps->limit) {
-        const char *next = adopt_behind(c->ctx->rules, sql, end);
+        const char *next = adopt_behind(sql, end);
         struct db_token name;
 
         c->steps->used += 1 + (uint64_t)(next - sql) / 8;
@@ -1273,35 +1221,6 @@ static int adopt_note_filling(struct db_conn *c, struct adopted *t, const char *
     return rc;
 }
 
-/* The statements that empty all tables behind that virtual one; NULL: table is none of
- * them. */
-static char *adopt_emptying(sqlite3 *sqlite, const char *virtual, const char *table,
-                            int *rc)
-{
-    static const char find[] =
-        "SELECT group_concat(printf('DELETE FROM main.\"%w\"', name), ';')"
-        " FROM pragma_table_list WHERE schema='main' AND type='shadow'"
-        " AND lower(substr(name, 1, length(?1)+1))=lower(?1)||'_'"
-        " AND instr(substr(name, length(?1)+2), '_')=0"
-        " HAVING max(lower(name)=lower(?2))";
-    sqlite3_stmt *s = NULL;
-    char *sql = NULL;
-
-    *rc = sqlite3_prepare_v2(sqlite, find, -1, &s, NULL);
-    if (*rc == SQLITE_OK) *rc = sqlite3_bind_text(s, 1, virtual, -1, SQLITE_STATIC);
-    if (*rc == SQLITE_OK) *rc = sqlite3_bind_text(s, 2, table, -1, SQLITE_STATIC);
-    if (*rc == SQLITE_OK && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
-        /* The savepoint has the virtual table write what it still has in memory. */
-        sql = sqlite3_mprintf("SAVEPOINT adopt;RELEASE adopt;%s",
-                              sqlite3_column_text(s, 0));
-        *rc = sql ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
-    } else if (*rc == SQLITE_DONE) {
-        *rc = SQLITE_OK;
-    }
-    sqlite3_finalize(s);
-    return sql;
-}
-
 int adopt_made(struct adopt *a, const struct db_conn *c)
 {
     /* What was listed for an earlier one of that name has gone with it. */
@@ -1321,21 +1240,14 @@ int adopt_made(struct adopt *a, const struct db_conn *c)
 }
 
 /* The virtual table behind which one of that name would be.  What another text has brought
- * may be in no dump at all, and stays; an entry of an older version did not ask.  NULL:
- * there is none, or *rc says what went wrong. */
-static struct adopted *adopt_owner(struct adopt *a, const struct db_conn *c,
-                                   const char *table, int *rc)
+ * may be in no dump at all, and stays.  NULL: there is none. */
+static struct adopted *adopt_owner(struct adopt *a, const char *table)
 {
     const char *last = strrchr(table, '_');
     size_t len = last ? (size_t)(last - table) : 0;
-    struct adopted *t;
 
     if (len == 0 || sqlite3_strnicmp(table, "sqlite_", 7) == 0) return NULL;
-    t = adopt_find_made(a, table, len);
-    if (t || c->ctx->rules >= DB_RULES_SCRIPT_OWN_VIRTUAL) return t;
-    t = adopt_add(&a->made, table, len);
-    if (!t) *rc = weight_lacks(SQLITE_NOMEM);
-    return t;
+    return adopt_find_made(a, table, len);
 }
 
 /* Begin to fill the tables behind a virtual one, unless that has begun.  False: table is
@@ -1343,26 +1255,17 @@ static struct adopted *adopt_owner(struct adopt *a, const struct db_conn *c,
 static bool adopt_begin_filling(struct adopt *a, struct db_conn *c, const char *table,
                                 int *rc)
 {
-    struct adopted *t = adopt_owner(a, c, table, rc);
-    char text[ADOPT_TEXT], *sql;
-    bool was = c->internal;
+    struct adopted *t = adopt_owner(a, table);
+    char text[ADOPT_TEXT];
 
-    a->stale |= t && c->ctx->rules >= DB_RULES_SCRIPT_PROVES;
-    if (!t || t->filled) return t != NULL;
-    if (a->stale && (*rc = adopt_note_filling(c, t, table)) != SQLITE_OK) return false;
-    if (c->ctx->rules >= DB_RULES_SCRIPT_LISTS) {
-        t->had = adopt_ask_row(c, t->name, NULL, text) == SQLITE_ROW;
-        *rc = adopt_empty_listed(a, c, t);
-        t->filled = t->written = a->filled = true;
-        return *rc == SQLITE_OK;
-    }
-    c->internal = true;
-    sql = adopt_emptying(c->sqlite, t->name, table, rc);
-    c->internal = was;
-    if (sql) *rc = adopt_exec_unprotected(c, sql, false, text);
-    sqlite3_free(sql);
-    t->filled = a->filled = sql && *rc == SQLITE_OK;
-    return t->filled;
+    if (!t) return false;
+    a->stale = true;
+    if (t->filled) return true;
+    if ((*rc = adopt_note_filling(c, t, table)) != SQLITE_OK) return false;
+    t->had = adopt_ask_row(c, t->name, NULL, text) == SQLITE_ROW;
+    *rc = adopt_empty_listed(a, c, t);
+    t->filled = t->written = a->filled = true;
+    return *rc == SQLITE_OK;
 }
 
 static char *adopt_dropping(struct db_conn *c, const char *name, const char *table,
@@ -1445,7 +1348,6 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
     enum adopt_result result = ADOPT_DONE;
     bool any = false;
 
-    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS) return ADOPT_DONE;
     for (struct adopted *t = a->made; t && result == ADOPT_DONE; t = t->next) {
         bool checks = t->unchecked && (last || !t->checked);
 
@@ -1469,9 +1371,8 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
     int got = SQLITE_OK;
     bool begun;
 
-    if (!sql_token_by(c->ctx->rules, &at, end, &t) || !sql_token_is(&t, "insert") ||
-        !adopt_named(c->ctx->rules, &at, end, insert_words, &t) ||
-        !adopt_only_values(c, at, end))
+    if (!sql_token(&at, end, &t) || !sql_token_is(&t, "insert") ||
+        !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(at, end))
         return false;
     table = sql_token_text(&t);
     begun = table && adopt_begin_filling(a, c, table, &got);
@@ -1479,11 +1380,10 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
     free(table);
     if (begun) {
         row = sqlite3_mprintf("%.*s", (int)len, sql);
-        if (c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS)
-            weight_begin(c->weight, c->steps);
+        weight_begin(c->weight, c->steps);
         got = row ? adopt_exec_unprotected(c, row, false, text)
                   : weight_lacks(SQLITE_NOMEM);
-        if (c->ctx->rules >= DB_RULES_SCRIPT_LINE_BREAKS) weight_end();
+        weight_end();
         sqlite3_free(row);
     }
     if (got != SQLITE_OK) *rc = got;
@@ -1493,13 +1393,13 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
 /* --- what a text leaves half done ----------------------------------------------------- */
 
 /* The table that a statement of a dump is about, for free(); NULL: none, or no memory. */
-static char *adopt_table_of(uint32_t rules, const char *sql, const char *end)
+static char *adopt_table_of(const char *sql, const char *end)
 {
     const char *at = sql;
     struct db_token t;
-    bool creates = sql_token_by(rules, &at, end, &t) && sql_token_is(&t, "create");
+    bool creates = sql_token(&at, end, &t) && sql_token_is(&t, "create");
 
-    return adopt_named(rules, &sql, end, creates ? create_words : insert_words, &t)
+    return adopt_named(&sql, end, creates ? create_words : insert_words, &t)
                ? sql_token_text(&t)
                : NULL;
 }
@@ -1530,7 +1430,7 @@ static char *adopt_dropping(struct db_conn *c, const char *name, const char *tab
         const char *made = (const char *)sqlite3_column_text(s, 1);
         struct db_virtual_text v;
 
-        bool read = behind && made && sql_virtual(c->ctx->rules, made, strlen(made), &v);
+        bool read = behind && made && sql_virtual(made, strlen(made), &v);
         *rc = read || (behind && made && v.len == 0) ? SQLITE_OK
                                                      : weight_lacks(SQLITE_NOMEM);
         if (!read) continue; /* nobody can say what it keeps */
@@ -1595,9 +1495,9 @@ int adopt_clear(struct adopt *a, struct db_conn *c, const char *piece, const cha
     int rc = SQLITE_OK, n = 0;
 
     *names = '\0';
-    if (c->ctx->rules < DB_RULES_SCRIPT_LISTS || !a->filled) return SQLITE_OK;
+    if (!a->filled) return SQLITE_OK;
     schema_reload(c); /* they know what was there before */
-    char *table = piece ? adopt_table_of(c->ctx->rules, piece, end) : NULL;
+    char *table = piece ? adopt_table_of(piece, end) : NULL;
     for (struct adopted *t = a->made; t && rc == SQLITE_OK && n < MOST; t = t->next) {
         if (!t->written || !adopt_is_there(c, t->name)) continue;
         (void)steps_given_up(c->steps); /* others see that it goes on */
@@ -1656,20 +1556,20 @@ static bool adopt_lacks_columns(struct db_conn *c, const char *sql, const char *
 static bool adopt_is_shown(struct db_conn *c, const char *sql, const char *end,
                            struct db_virtual_text *out)
 {
-    const char *rest = adopt_behind(c->ctx->rules, sql, end);
+    const char *rest = adopt_behind(sql, end);
     bool shown = false;
     struct db_token t;
     char *made;
 
-    if (!adopt_read_virtual(c, sql, (size_t)(rest - sql), out)) return false;
+    if (!sql_virtual(sql, (size_t)(rest - sql), out)) return false;
     if (sqlite3_stricmp(out->module, "fts5vocab") == 0 ||
         sqlite3_stricmp(out->module, "fts4aux") == 0) {
-        shown = adopt_named(c->ctx->rules, &rest, end, insert_words, &t) &&
+        shown = adopt_named(&rest, end, insert_words, &t) &&
                 adopt_token_equals(&t, out->name);
     } else if (sqlite3_stricmp(out->module, "fts4") == 0 &&
                adopt_has_content(sql, rest)) {
         /* Only where SQLite would fail: such a table takes no row without a number. */
-        shown = adopt_dumped_values(c, out->name, rest, end) ||
+        shown = adopt_dumped_values(out->name, rest, end) ||
                 adopt_lacks_columns(c, sql, rest);
         made = sqlite3_mprintf("CREATE TABLE '%q_segdir'(", out->name);
         shown = shown && made && memmem(rest, (size_t)(end - rest), made, strlen(made));
@@ -1910,19 +1810,17 @@ static enum adopt_result adopt_follow(struct adopt *a, const struct db_conn *c,
 /* --- the dump ------------------------------------------------------------------------- */
 
 /* PRAGMA name = value. */
-static bool adopt_is_pragma(const char *sql, const char *end, uint32_t rules,
-                            const char *name, struct db_token *value)
+static bool adopt_is_pragma(const char *sql, const char *end, const char *name,
+                            struct db_token *value)
 {
     if (!sql_take(&sql, end, "pragma")) return false;
-    if (rules >= DB_RULES_SCRIPT_ENCODING_FIRST && strcmp(name, "encoding") == 0 &&
-        sql_take(&sql, end, "main") && !sql_take(&sql, end, "."))
+    if (strcmp(name, "encoding") == 0 && sql_take(&sql, end, "main") &&
+        !sql_take(&sql, end, "."))
         return false;
     if (!sql_take(&sql, end, name)) return false;
     bool call = sql_take(&sql, end, "(");
 
-    if (!(call || sql_take(&sql, end, "=")) || !sql_token_by(rules, &sql, end, value))
-        return false;
-    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
+    if (!(call || sql_take(&sql, end, "=")) || !sql_token(&sql, end, value)) return false;
     return (value->quoted || isalnum((unsigned char)*value->at)) &&
            (!call || sql_take(&sql, end, ")")) && adopt_ends(sql, end);
 }
@@ -1964,25 +1862,23 @@ static enum adopt_result adopt_set_encoding(const struct adopt *a, struct db_con
     if (i == n || !sqlite3_get_autocommit(c->sqlite) ||
         schema_ask(c, "SELECT count(*) FROM sqlite_schema") != 0)
         return ADOPT_NOTHING; /* it has no effect */
-    if (c->ctx->rules >= DB_RULES_ENCODING_TAKES_NOTHING &&
-        adopt_keeps_encoding(c, names[i | 1]))
-        return ADOPT_NOTHING;
+    if (adopt_keeps_encoding(c, names[i | 1])) return ADOPT_NOTHING;
     if (a->host.encode(c->db, names[i], &why) == ERR_OK) return ADOPT_DONE;
     *rc = SQLITE_IOERR;
     return adopt_refuse(text, "%s", why.text);
 }
 
 /* Does PRAGMA encoding stand there, behind nothing but BEGIN and other settings? */
-static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t rules,
+static bool adopt_announces_encoding(const char *sql, const char *end,
                                      struct db_token *value)
 {
     struct db_token t;
 
-    for (;; sql = adopt_behind(rules, sql, end)) {
+    for (;; sql = adopt_behind(sql, end)) {
         const char *at = sql;
 
-        if (adopt_is_pragma(sql, end, rules, "encoding", value)) return true;
-        if (!sql_token_by(rules, &at, end, &t) ||
+        if (adopt_is_pragma(sql, end, "encoding", value)) return true;
+        if (!sql_token(&at, end, &t) ||
             !(sql_token_is(&t, "begin") || sql_token_is(&t, "pragma") ||
               sql_token_is(&t, "savepoint")))
             return false;
@@ -1990,14 +1886,13 @@ static bool adopt_announces_encoding(const char *sql, const char *end, uint32_t 
 }
 
 /* The sqlite3 shell begins what it has recovered with a command to itself. */
-static bool adopt_is_command(const char *sql, const char *end, uint32_t rules)
+static bool adopt_is_command(const char *sql, const char *end)
 {
     static const char command[] = ".dbconfig defensive off";
 
     if ((size_t)(end - sql) < sizeof command - 1 ||
         memcmp(sql, command, sizeof command - 1) != 0)
         return false;
-    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS) return true;
     const char *line = memchr(sql, '\n', (size_t)(end - sql));
     return sql_blank(sql + sizeof command - 1, line ? line : end);
 }
@@ -2016,15 +1911,11 @@ static bool adopt_names_counters(const char *sql, const char *end, struct db_tok
 
 /* A database that had AUTOINCREMENT tables still has their counters, and its dump empties
  * them, without having made them. */
-static bool adopt_is_sequence(const char *sql, const char *end, uint32_t rules,
-                              struct db_token *name)
+static bool adopt_is_sequence(const char *sql, const char *end, struct db_token *name)
 {
     return sql_token(&sql, end, name) && sql_token_is(name, "delete") &&
            sql_token(&sql, end, name) && sql_token_is(name, "from") &&
-           sql_token(&sql, end, name) &&
-           (rules < DB_RULES_SCRIPT_ANY_COUNTERS
-                ? adopt_token_equals(name, "sqlite_sequence")
-                : adopt_names_counters(sql, end, name));
+           sql_token(&sql, end, name) && adopt_names_counters(sql, end, name);
 }
 
 static bool adopt_take_true(const char **sql, const char *end)
@@ -2033,22 +1924,21 @@ static bool adopt_take_true(const char **sql, const char *end)
 }
 
 /* Does a DELETE that goes on so mean all rows?  Some programs say WHERE 1. */
-static bool adopt_means_all(const char *sql, const char *end, uint32_t rules)
+static bool adopt_means_all(const char *sql, const char *end)
 {
-    if (rules < DB_RULES_SCRIPT_WHOLE_STATEMENTS || !sql_take(&sql, end, "where"))
-        return adopt_ends(sql, end);
+    if (!sql_take(&sql, end, "where")) return adopt_ends(sql, end);
     return adopt_take_true(&sql, end) &&
            (!sql_take(&sql, end, "=") || adopt_take_true(&sql, end)) &&
            adopt_ends(sql, end);
 }
 
 /* Does the text go on to tell counters? */
-static bool adopt_tells_counters(uint32_t rules, const char *next, const char *end)
+static bool adopt_tells_counters(const char *next, const char *end)
 {
     struct db_token t;
 
     (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
-    return adopt_named(rules, &next, end, insert_words, &t) &&
+    return adopt_named(&next, end, insert_words, &t) &&
            adopt_names_counters(next, end, &t);
 }
 
@@ -2179,10 +2069,10 @@ bool adopt_puts_off(struct adopt *a, struct db_conn *c, const char *sql, const c
 {
     bool alters = false;
 
-    if (!a->made || c->ctx->rules < DB_RULES_SCRIPT_PROVES) return false;
+    if (!a->made) return false;
     struct adopted *t =
         flags & (PREP_DML | PREP_ALTER) ? adopt_find_written(a, sql, end, &alters) : NULL;
-    bool dumped = t && !t->written && adopt_dumped_values(c, t->name, sql, end);
+    bool dumped = t && !t->written && adopt_dumped_values(t->name, sql, end);
     bool triggers = !t && c->seen.vtab_write && !c->seen.virtual;
 
     a->due = a->stale && !dumped && (flags & (PREP_VTAB | PREP_FILLS_TABLE));
@@ -2221,7 +2111,7 @@ static enum adopt_result adopt_meet_row(struct adopt *a, struct db_conn *c,
                                         struct adopted *t, const char **sql,
                                         const char *end, char text[ADOPT_TEXT], int *rc)
 {
-    const char *next = adopt_behind(c->ctx->rules, *sql, end);
+    const char *next = adopt_behind(*sql, end);
 
     if (!t->rows) *rc = proof_find_kind(c, t->name, &t->kind);
     if (!t->rows && t->unsummed && *rc == SQLITE_OK) *rc = adopt_note_held(c, t);
@@ -2318,7 +2208,7 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
 
     a->creates |= word == WORD_CREATE;
     a->deletes |= word == WORD_DELETE;
-    if (!ok || c->ctx->rules < DB_RULES_SCRIPT_EXACT) return;
+    if (!ok) return;
     switch (word) {
     case WORD_INSERT:
     case WORD_REPLACE:
@@ -2352,46 +2242,6 @@ int adopt_close(struct adopt *a, struct db_conn *c)
                : SQLITE_OK;
 }
 
-/*
- * As it was before DB_RULES 16, which knew the names only where they stand as 'name': only
- * those are removed that come again right behind; the others that are the dump's went
- * with the table that it made anew.
- */
-static enum adopt_result adopt_make_room_for_counters(struct db_conn *c, const char *next,
-                                                      const char *end,
-                                                      char text[ADOPT_TEXT], int *rc)
-{
-    struct db_token t;
-    struct buf sql;
-    bool any = false;
-
-    buf_init(&sql, 0);
-    buf_append_str(&sql, "DELETE FROM sqlite_sequence WHERE name IN (");
-    for (;;) {
-        const char *p, *stop;
-
-        (void)sql_first(&next, (size_t)(end - next)); /* some write two semicolons */
-        p = next;
-        if (!adopt_named(c->ctx->rules, &p, end, insert_words, &t) ||
-            !adopt_token_equals(&t, "sqlite_sequence"))
-            break;
-        stop = next = adopt_behind(c->ctx->rules, next, end);
-        while (sql_token_by(c->ctx->rules, &p, stop, &t)) {
-            if (!t.quoted || *t.at != '\'') continue;
-            if (any) buf_append_u8(&sql, ',');
-            buf_append(&sql, t.at, t.len);
-            any = true;
-        }
-    }
-    buf_append_str(&sql, ")");
-    buf_append_u8(&sql, 0);
-    *rc = buf_error(&sql) ? weight_lacks(SQLITE_NOMEM)
-                          : dbconn_exec(c, (const char *)sql.data);
-    buf_fini(&sql);
-    return *rc == SQLITE_OK ? ADOPT_DONE
-                            : adopt_refuse(text, "%s", sqlite3_errmsg(c->sqlite));
-}
-
 static bool adopt_is_virtual(const char *sql, const char *end)
 {
     struct db_token t;
@@ -2401,29 +2251,26 @@ static bool adopt_is_virtual(const char *sql, const char *end)
 }
 
 /* It may say the encoding when a transaction is open, where we cannot change it. */
-void adopt_begin(struct adopt *a, uint32_t rules, const char *sql, const char *end)
+void adopt_begin(struct adopt *a, const char *sql, const char *end)
 {
-    a->announces = rules >= DB_RULES_SCRIPT_ENCODING_FIRST &&
-                   adopt_announces_encoding(sql, end, rules, &a->encoding);
+    a->announces = adopt_announces_encoding(sql, end, &a->encoding);
 }
 
 bool adopt_wants(const struct adopt *a, const char *sql, const char *end)
 {
-    enum { OLDEST = 0 }; /* rules, by which the most was taken for these */
     struct db_token value;
 
     return a->open || a->filled || a->marks || a->due || a->announces ||
-           (a->drops && adopt_tells_counters(DB_RULES, sql, end)) ||
-           adopt_is_command(sql_behind_space(sql, end), end, OLDEST) ||
-           adopt_is_pragma(sql, end, OLDEST, "writable_schema", &value) ||
-           adopt_is_pragma(sql, end, OLDEST, "encoding", &value) ||
-           adopt_is_sequence(sql, end, DB_RULES, &value) || adopt_is_virtual(sql, end);
+           (a->drops && adopt_tells_counters(sql, end)) ||
+           adopt_is_command(sql_behind_space(sql, end), end) ||
+           adopt_is_pragma(sql, end, "writable_schema", &value) ||
+           adopt_is_pragma(sql, end, "encoding", &value) ||
+           adopt_is_sequence(sql, end, &value) || adopt_is_virtual(sql, end);
 }
 
 enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sql,
                              const char *end, char text[ADOPT_TEXT], int *rc)
 {
-    const uint32_t rules = c->ctx->rules; /* c may be closed on the way */
     const char *at = sql_behind_space(*sql, end), *p = at;
     enum adopt_result result = ADOPT_NOTHING;
     struct db_virtual_text made;
@@ -2440,74 +2287,62 @@ enum adopt_result adopt_next(struct adopt *a, struct db_conn *c, const char **sq
     }
     if (a->due) /* all else was seen to before it was put off */
         return adopt_do_due(a, c, sql, end, text, rc);
-    if (rules >= DB_RULES_SCRIPT_EXACT && (a->first || a->marks) &&
-        adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
+    if ((a->first || a->marks) && adopt_follow(a, c, at, end, text, rc) == ADOPT_REFUSED)
         return ADOPT_REFUSED;
-    if (a->drops && adopt_tells_counters(rules, at, end)) {
+    if (a->drops && adopt_tells_counters(at, end)) {
         result = adopt_take_counters(a, c, text, rc);
         return result == ADOPT_DONE ? ADOPT_NOTHING : result; /* now it may run */
     }
-    if (adopt_is_command(at, end, rules)) {
+    if (adopt_is_command(at, end)) {
         const char *line = memchr(at, '\n', (size_t)(end - at));
         *sql = line ? line + 1 : end;
         /* It says the encoding when a transaction is open, where we cannot change it. */
-        if (rules >= DB_RULES_SCRIPT_RECOVERED_UTF16 &&
-            adopt_announces_encoding(*sql, end, rules, &name))
+        if (adopt_announces_encoding(*sql, end, &name))
             result = adopt_set_encoding(a, c, &name, text, rc);
         return result == ADOPT_REFUSED ? result : ADOPT_DONE;
     }
-    if (adopt_is_pragma(at, end, rules, "writable_schema", &name)) {
+    if (adopt_is_pragma(at, end, "writable_schema", &name)) {
         a->open = adopt_says_on(&name);
         if (!a->open) adopt_foresee_rebuilds(a, c, at, end);
         result = a->open ? ADOPT_DONE : adopt_make_owed(a, c, text, rc);
-    } else if (adopt_is_pragma(at, end, rules, "encoding", &name)) {
+    } else if (adopt_is_pragma(at, end, "encoding", &name)) {
         result = adopt_set_encoding(a, c, &name, text, rc);
-    } else if (adopt_is_sequence(at, end, rules, &name)) {
+    } else if (adopt_is_sequence(at, end, &name)) {
         result = adopt_make_own_table(c, &name, text, rc);
-        const char *next = adopt_behind(rules, at, end);
-        bool all = adopt_means_all(name.at + name.len, end, rules);
-        if (result == ADOPT_DONE &&
-            !(all && (rules >= DB_RULES_SCRIPT_ANY_COUNTERS ||
-                      (rules >= DB_RULES_OTHERS_COUNTERS_STAY && a->creates))))
-            return ADOPT_NOTHING; /* now it may run */
-        a->tells |= adopt_tells_counters(rules, next, end);
+        const char *next = adopt_behind(at, end);
+        bool all = adopt_means_all(name.at + name.len, end);
+        if (result == ADOPT_DONE && !all) return ADOPT_NOTHING; /* now it may run */
+        a->tells |= adopt_tells_counters(next, end);
         a->resets |= !a->open && sqlite3_get_autocommit(c->sqlite);
-        if (result == ADOPT_DONE)
-            result = rules < DB_RULES_SCRIPT_ANY_COUNTERS
-                         ? adopt_make_room_for_counters(c, next, end, text, rc)
-                         : adopt_take_counters(a, c, text, rc);
-    } else if (rules >= DB_RULES_SCRIPT_SHOWN_ROWS && adopt_is_shown(c, at, end, &made)) {
+        if (result == ADOPT_DONE) result = adopt_take_counters(a, c, text, rc);
+    } else if (adopt_is_shown(c, at, end, &made)) {
         result = adopt_note_shown(a, at, end, &made, rc);
-    } else if ((a->open || a->filled) && sql_token_by(rules, &p, end, &first)) {
+    } else if ((a->open || a->filled) && sql_token(&p, end, &first)) {
         p = at;
-        if (sql_token_is(&first, "rollback")) {
-            if (rules < DB_RULES_SCRIPT_EXACT) adopt_drop(a);
-        } else if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
+        if (sql_token_is(&first, "commit") || sql_token_is(&first, "end")) {
             result = adopt_make_owed(a, c, text, rc);
             if (result == ADOPT_DONE)
                 result = adopt_look_at_filled(a, c, false, text, rc);
             if (result == ADOPT_DONE) return ADOPT_NOTHING; /* now it may run */
         } else if (!a->open) {
             return ADOPT_NOTHING;
-        } else if (rules >= DB_RULES_SCRIPT_DELETES_VIRTUAL &&
-                   adopt_is_row_deleted(c, at, end, &name)) {
+        } else if (adopt_is_row_deleted(c, at, end, &name)) {
             result = adopt_drop_virtual(c, &name, text, rc);
         } else if (sql_token_is(&first, "create") &&
-                   adopt_named(rules, &p, end, create_words, &name)) {
-            if (adopt_is_whole_table(c, at, end))
+                   adopt_named(&p, end, create_words, &name)) {
+            if (adopt_is_whole_table(at, end))
                 result = adopt_make_own_table(c, &name, text, rc);
         } else if (sql_token_is(&first, "insert") &&
-                   adopt_named(rules, &p, end, insert_words, &name)) {
+                   adopt_named(&p, end, insert_words, &name)) {
             if (!adopt_is_schema(&name))
-                result = adopt_pass_row(a, c, &name, at, end, text, rc);
-            else if (adopt_is_whole_row(c, at, end))
-                result =
-                    adopt_note_virtual(a, c, p, adopt_behind(rules, p, end), text, rc);
+                result = adopt_pass_row(a, &name, at, end, text, rc);
+            else if (adopt_is_whole_row(at, end))
+                result = adopt_note_virtual(a, c, p, adopt_behind(p, end), text, rc);
             else
                 result = adopt_refuse(text, "%s", ONLY_VIRTUAL);
         }
     }
-    if (result == ADOPT_DONE) *sql = adopt_behind(rules, at, end);
+    if (result == ADOPT_DONE) *sql = adopt_behind(at, end);
     return result;
 }
 

@@ -57,7 +57,7 @@ enum adopt_result {
 };
 void adopt_init(struct adopt *a, struct adopt_host host);
 /* Before its first statement.  The text has to outlive a. */
-void adopt_begin(struct adopt *a, uint32_t rules, const char *sql, const char *end);
+void adopt_begin(struct adopt *a, const char *sql, const char *end);
 /* Tells schema if it has to be read anew for what the text did. */
 void adopt_fini(struct adopt *a, struct db_schema *schema);
 /* Look at the statement at *sql, and do what it says if it is of that kind.  c may

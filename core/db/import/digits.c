@@ -57,7 +57,7 @@ static uint64_t digits_differ(sqlite3_stmt *s)
                     sip_hash(digits_read, text, (size_t)sqlite3_column_bytes(s, i));
             continue;
         }
-        if (weight_since(DB_RULES_SORTS_COUNT)) (void)weight_work(WRITING);
+        (void)weight_work(WRITING);
         sqlite3_snprintf(sizeof then, then, "%!.15g", sqlite3_column_double(s, i));
         const char *now = (const char *)sqlite3_column_text(s, i);
         if (now && strcmp(now, then) != 0) return 1;
@@ -401,7 +401,7 @@ int digits_mend(const struct digits_host *host, const char *table, const char *m
     struct db_virtual_text v;
 
     *found = DIGITS_FIT;
-    if (!sql_virtual(DB_RULES, made, strlen(made), &v))
+    if (!sql_virtual(made, strlen(made), &v))
         return v.len == 0 ? SQLITE_OK : SQLITE_NOMEM;
     bool fts5 = sqlite3_stricmp(v.module, "fts5") == 0;
     bool fts = fts5 || sqlite3_stricmp(v.module, "fts4") == 0 ||

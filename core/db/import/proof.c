@@ -123,7 +123,7 @@ int proof_find_kind(struct db_conn *c, const char *table, enum proof_kind *kind)
     if (rc == SQLITE_ROW) {
         const char *made = (const char *)sqlite3_column_text(s, 0);
         struct db_virtual_text v;
-        bool read = made && sql_virtual(c->ctx->rules, made, strlen(made), &v);
+        bool read = made && sql_virtual(made, strlen(made), &v);
 
         rc = read || (made && v.len == 0) ? SQLITE_OK : weight_lacks(SQLITE_NOMEM);
         if (read) {

@@ -5,9 +5,10 @@
 #include <sys/param.h>
 
 #include "core/base/mutation.h"
-#include "core/db/sql/rules.h"
 
 enum { POLL_STEPS = 10 * STEP_BLOCK };
+/* The budget's multiple of the steps that a db_timeout stands for. No machine is that fast. */
+enum { BACKSTOP = 16 };
 
 void gate_begin_entry(struct gate *g, const struct db_context *ctx)
 {
@@ -21,24 +22,16 @@ void gate_begin_entry(struct gate *g, const struct db_context *ctx)
                        .timeout_at = UINT64_MAX};
 }
 
-/* The budget's multiple of the steps that a db_timeout stands for. */
-static uint64_t gate_backstop(uint32_t rules)
+uint64_t gate_timeout_budget(uint64_t steps)
 {
-    enum { FASTER_THAN_ANY_MACHINE = 16 };
-
-    return rules >= DB_RULES_CLOCK_TIMEOUT ? FASTER_THAN_ANY_MACHINE : 1;
-}
-
-uint64_t gate_timeout_budget(uint64_t steps, uint32_t rules)
-{
-    return MIN(steps, UINT64_MAX / gate_backstop(rules)) * gate_backstop(rules);
+    return MIN(steps, UINT64_MAX / BACKSTOP) * BACKSTOP;
 }
 
 void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t budget)
 {
-    if (budget == 0 || gate_backstop(s->rules) == 1) return;
+    if (budget == 0) return;
     g->run++;
-    g->timeout_steps = budget / gate_backstop(s->rules);
+    g->timeout_steps = budget / BACKSTOP;
     g->timeout_at = s->used + g->timeout_steps;
 }
 

@@ -43,7 +43,7 @@ struct gate {
 
 void gate_begin_entry(struct gate *g, const struct db_context *ctx);
 /* The step budget of an entry whose db_timeout stands for so many steps; 0 for none. */
-uint64_t gate_timeout_budget(uint64_t steps, uint32_t rules);
+uint64_t gate_timeout_budget(uint64_t steps);
 /* The db_timeout with this budget counts from here. Once its steps are taken, the leader may
  * stop the entry by its clock. */
 void gate_set_timeout(struct gate *g, const struct db_steps *s, uint64_t budget);

@@ -18,7 +18,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 static const struct {
@@ -120,39 +119,18 @@ enum db_own own_keeps(const char *module, const char *made, const char *suffix)
 
 enum {
     FIGURES_MOST = 32 << 20, /* bytes: less than a second to read, */
-    FIGURES_ROW = 16,        /* as each row counts so many more */
-    /* Before DB_RULES_FIGURES_BOUND: bytes more than the schema. */
-    STATISTICS_MOST = 1 << 20
+    FIGURES_ROW = 16         /* as each row counts so many more */
 };
-
-/* --- before DB_RULES 16 ------------------------------------------------------------------ */
-
-/* The name of a module counted wherever it stood, and so did that of an option. */
-static const char find_before_16[] =
-    "WITH behind(module, suffix) AS (VALUES"
-    " ('*fts5*', '_config'), ('*fts5*', '_data'), ('*fts5*', '_docsize'),"
-    " ('*fts5*', '_idx'), ('*fts[34]*', '_docsize'), ('*fts[34]*', '_segdir'),"
-    " ('*fts[34]*', '_segments'), ('*fts[34]*', '_stat'), ('*rtree*', '_node'),"
-    " ('*rtree*', '_parent'), ('*rtree*', '_rowid'), ('*geopoly*', '_node'),"
-    " ('*geopoly*', '_parent'), ('*geopoly*', '_rowid'))"
-    "SELECT name FROM main.sqlite_schema"
-    " WHERE type IN ('table', 'view') AND coalesce(rootpage, 0)=0 AND"
-    " (lower(name) GLOB 'sqlite_*' OR lower(name) IN"
-    "  (SELECT lower(name)||suffix FROM main.sqlite_schema JOIN behind ON"
-    "   lower(sql) GLOB module WHERE type='table' AND coalesce(rootpage, 0)=0"
-    "   AND (?1 OR NOT (module='*fts5*' AND suffix='_docsize' AND"
-    "            instr(replace(lower(sql), ' ', ''), 'columnsize=0')))))"
-    "UNION ALL SELECT name FROM main.sqlite_schema WHERE lower(name)='" DB_NOTHING "'";
 
 /* --- what is wrong ---------------------------------------------------------------------- */
 
 /* Is a view, or another virtual table, in the place of what one reads? */
-static bool own_is_read(uint32_t rules, const char *made, const char *suffix)
+static bool own_is_read(const char *made, const char *suffix)
 {
     struct db_virtual_text v;
 
     if (!made) return true; /* it has a name of SQLite's own */
-    if (strcmp(suffix, "_content") == 0 || !sql_virtual(rules, made, strlen(made), &v))
+    if (strcmp(suffix, "_content") == 0 || !sql_virtual(made, strlen(made), &v))
         return false;
     bool keeps = own_keeps(v.module, made, suffix) == OWN_YES;
     free(v.name);
@@ -177,7 +155,7 @@ static char *own_spelled(sqlite3 *sqlite, const char *name)
     return spelled;
 }
 
-char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
+char *own_taken(sqlite3 *sqlite, int *rc)
 {
     /* No join of two long lists: whether SQLite makes an index for one is the users' to say. */
     static const char find[] =
@@ -193,13 +171,10 @@ char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc)
     sqlite3_stmt *s = NULL;
     char *name = NULL;
 
-    *rc = sqlite3_prepare_v2(sqlite, rules < DB_RULES_V16 ? find_before_16 : find, -1, &s,
-                             NULL);
-    if (*rc == SQLITE_OK && rules < DB_RULES_V16) *rc = sqlite3_bind_int(s, 1, true);
+    *rc = sqlite3_prepare_v2(sqlite, find, -1, &s, NULL);
     while (*rc == SQLITE_OK && !name && (*rc = sqlite3_step(s)) == SQLITE_ROW) {
         *rc = SQLITE_OK;
-        if (rules >= DB_RULES_V16 &&
-            !own_is_read(rules, (const char *)sqlite3_column_text(s, 1),
+        if (!own_is_read((const char *)sqlite3_column_text(s, 1),
                          (const char *)sqlite3_column_text(s, 2)))
             continue;
         name = own_spelled(sqlite, (const char *)sqlite3_column_text(s, 0));
@@ -301,19 +276,14 @@ static struct own_size own_size_by(sqlite3 *sqlite, const char *sql)
 #define ALL_BYTES                                                                        \
     "total(" BYTES("tbl") ")+total(" BYTES("idx") ")+total(" BYTES("stat") ")"
 
-struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules)
+struct own_size own_figures(sqlite3 *sqlite, const char *db)
 {
-    const char *bytes =
-        rules >= DB_RULES_FIGURES_WITH_NULL
-            ? ALL_BYTES
-            : "total(" BYTES("tbl") "+" BYTES("idx") "+" BYTES("stat") ")";
-
     /* SQLite reads only an ordinary table.  Anything else would run here without a limit; but
      * only a file can bring that. */
     if (strcmp(db, "main") == 0 && !own_is_ordinary(sqlite, "sqlite_stat1"))
         return (struct own_size){0};
     char *sql =
-        sqlite3_mprintf("SELECT count(*), %s FROM \"%w\".sqlite_stat1", bytes, db);
+        sqlite3_mprintf("SELECT count(*), " ALL_BYTES " FROM \"%w\".sqlite_stat1", db);
     struct own_size size = own_size_by(sqlite, sql);
 
     sqlite3_free(sql);
@@ -343,22 +313,12 @@ bool own_figures_fit(struct own_size figures)
     return figures.bytes + FIGURES_ROW * figures.rows <= FIGURES_MOST;
 }
 
-bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read)
+bool own_too_large(sqlite3 *sqlite, struct own_size *read)
 {
-    struct own_size figures = own_figures(sqlite, "main", rules), schema = {0};
+    struct own_size figures = own_figures(sqlite, "main");
 
-    if (rules >= DB_RULES_FIGURES_BOUND) {
-        for (int i = 1; sqlite3_db_name(sqlite, i); i++)
-            figures = own_size_sum(
-                figures, own_figures(sqlite, sqlite3_db_name(sqlite, i), rules));
-        if (read) *read = figures;
-        return !own_figures_fit(figures);
-    }
-    if (figures.bytes > STATISTICS_MOST || read)
-        schema = own_size_by(
-            sqlite, "SELECT count(*), total(length(sql)) FROM main.sqlite_master");
-    if (read)
-        *read =
-            (struct own_size){figures.rows + schema.rows, figures.bytes + schema.bytes};
-    return figures.bytes > STATISTICS_MOST + schema.bytes;
+    for (int i = 1; sqlite3_db_name(sqlite, i); i++)
+        figures = own_size_sum(figures, own_figures(sqlite, sqlite3_db_name(sqlite, i)));
+    if (read) *read = figures;
+    return !own_figures_fit(figures);
 }

@@ -21,8 +21,8 @@ enum db_own own_keeps(const char *module, const char *made, const char *suffix);
     " ('_parent'), ('_rowid'), ('_segdir'), ('_segments'), ('_stat')"
 
 /* The name of something that is no table where SQLite or a module reads one of its own,
- * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK.  rules: DB_RULES. */
-char *own_taken(sqlite3 *sqlite, uint32_t rules, int *rc);
+ * for sqlite3_free().  NULL: there is none, if *rc is SQLITE_OK. */
+char *own_taken(sqlite3 *sqlite, int *rc);
 #define DB_OWN_TAKEN                                                                     \
     "%s has to be a table, which SQLite or a virtual table keeps for itself"
 /* The name of a table that a module of SQLite needs for that virtual one and does not find,
@@ -41,17 +41,14 @@ struct own_size {
     uint64_t rows, bytes;
 };
 /* Of sqlite_stat1 in that database, which SQLite reads with each schema. */
-struct own_size own_figures(sqlite3 *sqlite, const char *db, uint32_t rules);
+struct own_size own_figures(sqlite3 *sqlite, const char *db);
 /* That size with the row that was inserted last, in whichever database; or more. */
 struct own_size own_figures_with_last(sqlite3 *sqlite, struct own_size size);
-/* Since DB_RULES_FIGURES_BOUND. */
 bool own_figures_fit(struct own_size figures);
 /* Are those of all databases too much?  *read, unless NULL: what was gone through to see. */
-bool own_too_large(sqlite3 *sqlite, uint32_t rules, struct own_size *read);
+bool own_too_large(sqlite3 *sqlite, struct own_size *read);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures and may have 32 MiB: delete rows of it"
-#define DB_OWN_TOO_LARGE_BEFORE /* DB_RULES_FIGURES_BOUND */                             \
-    "sqlite_stat1 is for the planner's figures: it may have 1 MiB more than the schema"
 
 #define DB_NOTHING "sqlite_rq_nothing" /* a table of its own */
 

@@ -35,7 +35,7 @@ struct db_steps {
     struct db_allowance
         *also; /* borrowed: it is no entry, and ends as a read does; or NULL */
 };
-void steps_begin(struct db_steps *s, uint64_t limit, uint32_t rules);
+void steps_begin(struct db_steps *s, uint64_t limit);
 /* Around a run of a statement, which may use most and what is left of the limit. */
 void steps_run(struct db_steps *s, sqlite3_stmt *running, uint64_t most);
 void steps_ran(struct db_steps *s);
@@ -47,8 +47,6 @@ bool steps_given_up(struct db_steps *s);
 bool steps_add(struct db_steps *s, uint64_t n);
 /* An entry that is no statement has copied so many pages: db_steps_now(). */
 void steps_copied(struct db_steps *s, uint32_t pages);
-/* So many of n, which have counted since DB_RULES 3 only, count for this entry. */
-uint64_t steps_new(struct db_steps *s, uint64_t n);
 int steps_hook(void *steps); /* sqlite3_progress_handler() of the write connection */
 
 #endif

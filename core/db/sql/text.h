@@ -27,18 +27,8 @@ enum db_word {
 };
 /* The statement that is prepared next: moves *sql to it, and gives its bytes. */
 size_t sql_first(const char **sql, size_t len);
-/* Comments count, too, and a doubled quote begins a new one: only for old entries. */
-size_t sql_tokens(const char *sql, size_t len);
-/* The same if it defines a column that is computed, else 0. */
-size_t sql_computed(const char *sql, size_t len);
-/* Words and signs of the computed columns alone, which a table had room for when each was
- * made: never more than sql_computed() counted then. */
-size_t sql_computing(uint32_t rules, const char *sql, size_t len);
-/* How many queries SQLite makes of the statement when it puts each common table
- * expression where its name stands; DB_QUERIES_MOST + 1: more than that, or it cannot be
- * said. */
-enum { DB_QUERIES_MOST = 4000 };
-unsigned sql_queries(const char *sql, size_t len);
+/* The number of tokens in the definitions of generated columns. */
+size_t sql_computing(const char *sql, size_t len);
 enum db_word sql_first_word(const char *sql, size_t len);
 /* Bytes of the first statement, without the semicolon that ends it; what lies behind that
  * is not part of it, whatever a schema says.  *closing is what ends a comment that is
@@ -64,8 +54,6 @@ struct db_token {
 };
 /* What begins there, at the latest at end, is no white space. */
 const char *sql_behind_space(const char *sql, const char *end);
-/* Is there U+FEFF in that white space? */
-bool sql_marked(const char *sql, const char *end);
 /* Skips white space, comments and semicolons. */
 const char *sql_skip_noise(const char *sql, const char *end);
 /* Whether the text has only white space, comments and semicolons. */
@@ -82,30 +70,21 @@ bool sql_token_is_name(const struct db_token *t);
 /* Without its quotes, for free(); NULL when out of memory. */
 char *sql_token_text(const struct db_token *t);
 
-/* The same three for an entry of the log, which reads a text by its own rules (rules.h): to older
- * ones a parameter is the signs, words and quotes that it seems to be made of. */
-size_t sql_first_by(uint32_t rules, const char **sql, size_t len);
-size_t sql_statement_by(uint32_t rules, const char *sql, size_t len,
-                        const char **closing);
-bool sql_token_by(uint32_t rules, const char **sql, const char *end, struct db_token *t);
-
 enum db_creates {
     CREATES_OTHER,        /* or nothing */
     CREATES_FILLED_TABLE, /* CREATE TABLE ... AS */
     CREATES_QUERIES       /* a view or a trigger */
 };
-enum db_creates sql_creates(uint32_t rules, const char *sql, size_t len);
+enum db_creates sql_creates(const char *sql, size_t len);
 
 /* What a schema says of a virtual table; both names for free(). */
 struct db_virtual_text {
     char *name, *module;
-    size_t len;         /* bytes of the statement: its arguments may have semicolons */
-    bool if_not_exists; /* which the schema of a file says only if it was edited */
+    size_t len; /* bytes of the statement: its arguments may have semicolons */
 };
 /* False: it is no CREATE VIRTUAL TABLE (len is 0), or memory is short, and there is nothing
  * to free. */
-bool sql_virtual(uint32_t rules, const char *sql, size_t len,
-                 struct db_virtual_text *out);
+bool sql_virtual(const char *sql, size_t len, struct db_virtual_text *out);
 
 /* Does the request contain one of the texts that refuse it as a whole ("disallowed
  * pragma", [sql])?  Pure, any thread. */

@@ -20,7 +20,7 @@
 #include "core/base/err.h"
 
 #define VERDICT_WHOLE_ENTRY UINT32_MAX
-/* Added to a stop whose cause is db_timeout; since DB_RULES_CLOCK_TIMEOUT. */
+/* Added to a stop whose cause is db_timeout. */
 #define VERDICT_TIMEOUT (UINT32_C(1) << 31)
 
 /* Decides a statement, and allows every undecided statement before it. */

@@ -28,9 +28,6 @@ enum {
 /* Some seconds.  A statement of a million words takes less than half of it. */
 static const uint64_t PLAN_STEPS_MOST = 100000000, PLAN_STEPS_FREE = 200000;
 
-/* Of an entry that an older version has acknowledged.  But it has to end. */
-static const uint64_t MOVED_FREE = UINT64_C(1) << 39;
-
 static _Thread_local struct db_weight *here;
 extern _Thread_local struct db_weight *meter_current __attribute__((alias("here")));
 static _Thread_local bool lacked;
@@ -39,22 +36,22 @@ static _Thread_local bool lacked;
  * still there.  Their marks have this bit.  Readers have limits of their own. */
 static const uint32_t LINGERS = UINT32_C(1) << 30;
 
-int64_t weight_most(uint32_t max_pages, uint32_t rules)
+int64_t weight_most(uint32_t max_pages)
 {
     enum {
         LEAST = 64 << 20
     }; /* what counts as low leaves more (core/node/repair/space.h) */
     int64_t bytes = 2 * (int64_t)max_pages * DB_PAGE;
 
-    if (rules < DB_RULES_V16 || max_pages == 0 || bytes > DB_WEIGHT_MOST)
-        return DB_WEIGHT_MOST;
+    if (max_pages == 0 || bytes > DB_WEIGHT_MOST) return DB_WEIGHT_MOST;
     return bytes < LEAST ? LEAST : bytes;
 }
 
 void weight_begin(struct db_weight *w, struct db_steps *steps)
 {
     w->used = 0;
-    w->little = w->moved = 0;
+    w->little = 0;
+    w->rules = DB_RULES;
     w->plan_steps = w->plan_large = 0;
     w->plan_most = PLAN_STEPS_MOST;
     w->inner_free = PLAN_STEPS_FREE;
@@ -83,11 +80,6 @@ void weight_plan_most(struct db_weight *w, uint64_t steps)
 void weight_end(void)
 {
     here = NULL;
-}
-
-uint64_t weight_plan_steps(const struct db_weight *w)
-{
-    return w->plan_steps > PLAN_STEPS_FREE ? w->plan_steps : 0;
 }
 
 static bool weight_goes_on(void)
@@ -120,10 +112,7 @@ static inline bool weight_add_steps(uint64_t n)
 
 static bool weight_add_work(uint64_t bytes)
 {
-    uint64_t n = bytes / BYTES_PER_STEP;
-
-    return weight_add_steps(here->preparing || here->paused ? n
-                                                            : steps_new(here->steps, n));
+    return weight_add_steps(bytes / BYTES_PER_STEP);
 }
 
 bool weight_inner(struct db_inner_plan *before)
@@ -131,7 +120,6 @@ bool weight_inner(struct db_inner_plan *before)
     static const uint32_t INNER = UINT32_C(1) << 31;
 
     if (!here || !here->steps || here->preparing || here->paused) return false;
-    if (!weight_since(DB_RULES_V16)) return false;
     *before = (struct db_inner_plan){here->plan_steps, here->used, here->run};
     here->run ^= INNER;
     here->preparing = true;
@@ -196,14 +184,12 @@ bool weight_little(uint64_t bytes)
 bool weight_name(uint64_t bytes)
 {
     if (!here) return bytes == 0 || allowance_work(bytes);
-    if (!here->preparing || here->rules < DB_RULES_NAMES_COUNT) return true;
+    if (!here->preparing) return true;
     return weight_add_work(bytes);
 }
 
 bool weight_moved(uint64_t bytes)
 {
-    if (here && here->rules < DB_RULES_V16 && (here->moved += bytes) < MOVED_FREE)
-        return true;
     return weight_little(bytes);
 }
 
@@ -217,15 +203,12 @@ void weight_search(uint32_t tree, uint32_t page, uint32_t pages, bool scan)
     uint32_t room = tree ? DB_CACHED_TEMPORARY : DB_CACHED_MAIN;
     struct db_cached *at;
 
-    if (pages <= room || !here || here->rules < DB_RULES_V16 || here->preparing ||
-        here->paused)
-        return;
+    if (pages <= room || !here || here->preparing || here->paused) return;
     at = here->cached + page % room;
     if (tree) at += DB_CACHED_MAIN + tree % DB_CACHED_TREES * room;
     if (at->begun == here->begun && at->tree == tree && at->page == page) return;
     *at = (struct db_cached){here->begun, tree, page};
-    weight_add_steps(scan && here->rules >= DB_RULES_LIGHTER_SCANS ? STEPS_PER_SCAN
-                                                                   : STEPS_PER_SEARCH);
+    weight_add_steps(scan ? STEPS_PER_SCAN : STEPS_PER_SEARCH);
 }
 
 struct db_weight *weight_swap(struct db_weight *w)
@@ -246,7 +229,7 @@ bool weight_pause(bool on)
 
 void weight_all(bool on)
 {
-    if (here) here->all = on && here->steps && here->steps->rules;
+    if (here) here->all = on && here->steps;
 }
 
 int weight_change(uint32_t page, uint32_t pages)
@@ -271,8 +254,7 @@ void weight_kept_is(uint64_t bytes)
 
 bool weight_may_keep(void)
 {
-    if (!here || here->rules < DB_RULES_KEPT_BOUND || here->kept <= (uint64_t)here->most)
-        return true;
+    if (!here || here->kept <= (uint64_t)here->most) return true;
     if (here->steps && !here->kept_counts) return true;
     here->refused = DB_REFUSED_KEPT;
     return false;
@@ -304,9 +286,14 @@ bool weight_within(uint32_t rules)
     return here && here->rules >= rules;
 }
 
+bool weight_is_counting(void)
+{
+    return here != NULL;
+}
+
 bool weight_reads_all(void)
 {
-    return !here || !here->steps || here->steps->rules >= DB_RULES_UNTOLD;
+    return true;
 }
 
 int weight_lacks(int rc)
@@ -329,8 +316,7 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
         return false;
     }
     bool lingers = !here->preparing && !allowance_here();
-    if (lingers && here->rules >= DB_RULES_KEPT_BOUND &&
-        weight_left(here) + n > 2 * here->most) {
+    if (lingers && weight_left(here) + n > 2 * here->most) {
         here->refused = DB_REFUSED_KEPT;
         return false;
     }
@@ -366,9 +352,7 @@ static bool weight_is_ours(uint32_t mark)
 
 bool weight_small(int64_t n, uint32_t *mark)
 {
-    if (!here || !here->steps || here->steps->rules < DB_RULES_V16 ||
-        weight_is_ours(*mark))
-        return true;
+    if (!here || !here->steps || weight_is_ours(*mark)) return true;
     if (here->used + n > here->most) {
         here->refused = DB_REFUSED_VALUES;
         return false;

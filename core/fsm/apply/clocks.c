@@ -78,7 +78,7 @@ void clocks_note(struct clocks *c, const struct raft_config *config, const char 
     int64_t ahead = (int64_t)(wall_ns - now_ms * (uint64_t)NS_PER_MS);
     bool set_back;
 
-    if (wall_ns == 0 || wall_ns > INT64_MAX) return; /* an older version, or nonsense */
+    if (wall_ns == 0 || wall_ns > INT64_MAX) return; /* nonsense */
     /* Messages come in order: one that was held up shows an older time than it should, but
      * none before that of the last one. */
     set_back = h && wall_ns < h->shown_ns;
@@ -151,17 +151,15 @@ static uint64_t clocks_pause_of(uint64_t ns)
 
 /* A clock may go ahead in many steps, each of which counts, and come back in one.  Unless all
  * of that one is taken back, a clock that swings adds up. */
-bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules)
+bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns)
 {
     uint64_t back_ns = entry_ns < t->now_ns ? t->now_ns - entry_ns : 0;
-    bool all = back_ns > 0 && rules >= DB_RULES_ALL_TAKEN_BACK;
-
     if (back_ns == 0)
         t->age_ns += clocks_pause_of(entry_ns - t->now_ns);
     else if (back_ns <= HOLD_NS)
         return false;
-    else if (all)
+    else
         t->age_ns -= back_ns < BACK_NS ? back_ns : BACK_NS;
     t->now_ns = entry_ns;
-    return all;
+    return back_ns > 0;
 }

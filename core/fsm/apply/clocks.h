@@ -76,8 +76,8 @@ static inline int64_t clocks_log_time_since(uint64_t age_ns, uint64_t then_ns)
     return (int64_t)(age_ns - then_ns);
 }
 
-/* An entry of that time comes next, under these rules (DB_RULES).  True: the age has gone
- * back, perhaps by years, and whoever keeps something by it has to bound how long it stays. */
-bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns, uint32_t rules);
+/* An entry of that time comes next.  True: the age has gone back, perhaps by years, and
+ * whoever keeps something by it has to bound how long it stays. */
+bool clocks_log_time_next(struct log_time *t, uint64_t entry_ns);
 
 #endif

@@ -11,12 +11,7 @@
 #include "core/fsm/apply/remember.h"
 #include "core/fsm/apply/tally.h"
 
-enum {
-    SERIAL = 8,       /* bytes of a request's number */
-    RULES_FAIR = 16,  /* DB_RULES since which each user has his share of the table */
-    RULES_TALLY = 16, /* and what is told of queued writes is a tally */
-    RULES_UNDONE = 16 /* and it is kept that nothing of a request stays */
-};
+enum { SERIAL = 8 }; /* bytes of a request's number */
 
 static bool once_is_queue(const ProtobufCBinaryData *key)
 {
@@ -80,8 +75,7 @@ static enum err once_run(struct once *o, struct db *d, const struct db_context *
     struct tally tally;
     enum err e;
 
-    if (ctx->rules < RULES_TALLY || !once_is_queue(key))
-        return db_apply(d, ctx, req, record, why);
+    if (!once_is_queue(key)) return db_apply(d, ctx, req, record, why);
     tally_init(&tally);
     tally.sink.received_ns = record->received_ns;
     uint64_t begun_ns = clock_mono_ns(clock_real());
@@ -92,12 +86,10 @@ static enum err once_run(struct once *o, struct db *d, const struct db_context *
     return e;
 }
 
-static enum err once_keep(struct once *o, const struct db_context *ctx,
-                          const ProtobufCBinaryData *key, const struct remembered *answer,
-                          struct why *why)
+static enum err once_keep(struct once *o, const ProtobufCBinaryData *key,
+                          const struct remembered *answer, struct why *why)
 {
-    enum err e =
-        remember_put(o->answers, key->data, key->len, answer, ctx->rules >= RULES_FAIR);
+    enum err e = remember_put(o->answers, key->data, key->len, answer);
 
     return e ? why_set(why, e, "keep an answer: out of memory") : ERR_OK;
 }
@@ -113,8 +105,6 @@ static enum err once_run_and_keep(struct once *o, struct db *d,
     enum err e;
 
     recorder_init(r, sink);
-    r->omits_codes = ctx->rules < DB_RULES_ERROR_CODES;
-    r->keeps_undone = ctx->rules >= RULES_UNDONE;
     e = once_run(o, d, ctx, req, key, why);
     if (recorder_end(r, ctx->index) && !e)
         e = why_set(why, ERR_NOMEM, "keep an answer: out of memory");
@@ -126,7 +116,7 @@ static enum err once_run_and_keep(struct once *o, struct db *d,
             answer.len = REMEMBER_ANSWER_MAX + 1;
         if (req->told) answer.print[0] = (uint8_t)db_verdict(d);
         db_effect_add(d, answer.answer, r->too_large || r->failed ? 0 : answer.len);
-        e = once_keep(o, ctx, key, &answer, why);
+        e = once_keep(o, key, &answer, why);
     }
     recorder_fini(r);
     return e;
@@ -138,14 +128,6 @@ static enum err once_tell_again(const struct remembered *known, struct row_sink 
     bool kept = known->len <= REMEMBER_ANSWER_MAX;
 
     return recorder_tell_again(kept ? known->answer : NULL, known->len, sink, why);
-}
-
-static bool once_find(struct once *o, const struct db_context *ctx,
-                      const ProtobufCBinaryData *key, uint64_t age_ns,
-                      struct remembered *out)
-{
-    remember_track_senders(o->answers, ctx->rules >= DB_RULES_UNKNOWN_RETRIES);
-    return remember_find(o->answers, key->data, key->len, age_ns, out);
 }
 
 enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
@@ -163,9 +145,8 @@ enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
         return ERR_OK;
     }
     once_print_of(fresh.print, m);
-    if (!once_find(o, ctx, &m->once_key, age_ns, &known)) {
-        if (ctx->rules < DB_RULES_UNKNOWN_RETRIES || m->retry_from == 0 ||
-            remember_forgot_to(o->answers) < m->retry_from)
+    if (!remember_find(o->answers, m->once_key.data, m->once_key.len, age_ns, &known)) {
+        if (m->retry_from == 0 || remember_forgot_to(o->answers) < m->retry_from)
             return once_run_and_keep(o, d, ctx, fresh, req, &m->once_key, sink, why);
         db_apply_nothing(d, ctx);
         (void)why_set(&out->refusal, ERR_CONFLICT,
@@ -221,7 +202,7 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
 {
     struct remembered known = {.index = ctx->index, .age_ns = age_ns};
     const ProtobufCBinaryData *key = &m->once_key;
-    bool found = once_find(o, ctx, key, age_ns, &known);
+    bool found = remember_find(o->answers, key->data, key->len, age_ns, &known);
     enum err e = ERR_OK;
 
     out->index = known.index;
@@ -236,8 +217,7 @@ enum err once_commit(struct once *o, struct db *d, const struct db_context *ctx,
         bool sure = remember_forgot_to(o->answers) <= m->base_index;
 
         known.print[0] = sure ? VERDICT_LOST : VERDICT_UNKNOWN;
-        if (!mutation_made(NODE_MUT_LOST_NOT_STORED))
-            e = once_keep(o, ctx, key, &known, why);
+        if (!mutation_made(NODE_MUT_LOST_NOT_STORED)) e = once_keep(o, key, &known, why);
     }
     out->verdict = known.print[0] < VERDICT_UNKNOWN ? (enum db_verdict)known.print[0]
                                                     : VERDICT_UNKNOWN;

@@ -60,8 +60,7 @@ static void recorder_failed(struct row_sink *s, bool read_side, const char *text
         r->kept.sink.ops->rows_end(&r->kept.sink, 0);
     } else {
         r->failed = true;
-        sink_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code, read_side, text,
-                    len);
+        sink_failed(&r->kept.sink, s->sqlite_code, read_side, text, len);
     }
     if (r->to) sink_failed(r->to, s->sqlite_code, read_side, text, len);
 }
@@ -72,8 +71,7 @@ static void recorder_request_failed(struct row_sink *s, bool undone, const char 
     struct recorder *r = recorder_of(s);
 
     r->failed = true;
-    sink_request_failed(&r->kept.sink, r->omits_codes ? 0 : s->sqlite_code,
-                        undone && r->keeps_undone, text, len);
+    sink_request_failed(&r->kept.sink, s->sqlite_code, undone, text, len);
     if (r->to) sink_request_failed(r->to, s->sqlite_code, undone, text, len);
 }
 
@@ -146,7 +144,7 @@ static const struct row_sink_ops recorder_ops = {.columns = recorder_columns,
 
 void recorder_init(struct recorder *r, struct row_sink *to)
 {
-    *r = (struct recorder){.sink.ops = &recorder_ops, .to = to, .keeps_undone = true};
+    *r = (struct recorder){.sink.ops = &recorder_ops, .to = to};
     r->sink.received_ns = to ? to->received_ns : 0;
     results_writer_init(&r->kept, recorder_keep_no_more);
 }

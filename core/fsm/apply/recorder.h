@@ -14,8 +14,6 @@
 struct recorder {
     struct row_sink sink;
     struct row_sink *to; /* NULL: nobody else wants to know */
-    bool keeps_undone;   /* entries of older versions did not */
-    bool omits_codes;    /* before DB_RULES_ERROR_CODES */
     bool may_refuse;     /* a row, if to does; else all are kept in any case */
 
     struct results_writer kept; /* in out, unless it is */

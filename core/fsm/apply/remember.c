@@ -46,7 +46,6 @@ struct remember {
     struct list order, owners;
     size_t n, bytes; /* as encoded */
     uint64_t forgot_to;
-    bool tracks_senders;
 };
 
 static size_t remember_answer_bytes(size_t len)
@@ -156,8 +155,8 @@ static void remember_remove_item(struct remember *r, struct item *it)
 
 static void remember_forget_item(struct remember *r, struct item *it)
 {
-    if (it->index > r->forgot_to && (remember_is_of_transaction(it) ||
-                                     (r->tracks_senders && remember_is_of_sender(it))))
+    if (it->index > r->forgot_to &&
+        (remember_is_of_transaction(it) || remember_is_of_sender(it)))
         r->forgot_to = it->index;
     remember_remove_item(r, it);
 }
@@ -313,7 +312,7 @@ static void remember_add(struct remember *r, struct owner *o, struct item *it)
 }
 
 enum err remember_put(struct remember *r, const void *key, size_t key_len,
-                      const struct remembered *m, bool fair)
+                      const struct remembered *m)
 {
     struct item *it = remember_item_new(key, key_len, m);
     struct owner *o = it ? remember_owner_of(r, it->key, key_len) : NULL;
@@ -325,8 +324,7 @@ enum err remember_put(struct remember *r, const void *key, size_t key_len,
         return ERR_NOMEM;
     }
     remember_add(r, o, it);
-    if (fair) remember_make_room(r);
-    while (remember_is_full(r)) remember_forget_item(r, remember_oldest(r));
+    remember_make_room(r);
     return ERR_OK;
 }
 
@@ -338,11 +336,6 @@ void remember_forget(struct remember *r, const void *key, size_t len)
         remember_forget_item(r, it);
     else if (it) /* a sender's next request replaces it */
         remember_remove_item(r, it);
-}
-
-void remember_track_senders(struct remember *r, bool on)
-{
-    r->tracks_senders = on;
 }
 
 size_t remember_count(const struct remember *r)
@@ -367,7 +360,7 @@ enum err remember_encode(const struct remember *r, uint64_t age_ns, struct blob 
     b = blob_new(HEAD + r->bytes);
     if (b == NULL) return ERR_NOMEM;
     p = b->data;
-    *p++ = r->forgot_to ? VERSION : VERSION - 1; /* which older versions can read */
+    *p++ = r->forgot_to ? VERSION : VERSION - 1;
     if (r->forgot_to) {
         put_le64(p, r->forgot_to);
         p += 8;
@@ -413,7 +406,7 @@ static enum err remember_decode_one(struct remember *r, struct reader *in,
         map_get(&r->by_key, key, key_len) != NULL)
         return why_set(why, ERR_CORRUPT, "the snapshot's stored responses are corrupt");
     memcpy(m.print, print, sizeof m.print);
-    if (remember_put(r, key, key_len, &m, true) != ERR_OK)
+    if (remember_put(r, key, key_len, &m) != ERR_OK)
         return why_set(why, ERR_NOMEM, "out of memory");
     return ERR_OK;
 }

@@ -52,10 +52,9 @@ bool remember_find(struct remember *r, const void *key, size_t len, uint64_t age
                    struct remembered *out);
 
 /* Keep what was answered under a key that is not known; m->age_ns is now.  What does not
- * fit beside it is forgotten; not fair: the oldest of all, as entries of older versions
- * have it (DB_RULES).  ERR_NOMEM: nothing has changed. */
+ * fit beside it is forgotten.  ERR_NOMEM: nothing has changed. */
 MUST_USE enum err remember_put(struct remember *r, const void *key, size_t key_len,
-                               const struct remembered *m, bool fair);
+                               const struct remembered *m);
 
 /* The log's age has gone back to age_ns: no key lies more than REMEMBER_AHEAD_NS ahead of it. */
 void remember_went_back(struct remember *r, uint64_t age_ns);
@@ -64,9 +63,7 @@ void remember_went_back(struct remember *r, uint64_t age_ns);
 void remember_forget(struct remember *r, const void *key, size_t len);
 
 size_t remember_count(const struct remember *r);
-/* Before each entry: whether remember_forgot_to() also counts the keys of senders. */
-void remember_track_senders(struct remember *r, bool on);
-/* The newest entry whose KEY_TRANSACTION is not known any more; 0: none. */
+/* The newest entry whose key, of a transaction or a sender, is not known any more; 0: none. */
 uint64_t remember_forgot_to(const struct remember *r);
 
 /* All of it as bytes at age_ns, the oldest first, with a version in front; NULL with

@@ -70,8 +70,7 @@ static const char *autoincrement_target(const struct visit *v, const char *sql,
 
 bool autoincrement_is_ordered(const struct visit *v)
 {
-    return !v->t->concurrent && v->now->rules >= DB_RULES_RISING_IDS &&
-           !v->c->request->ordered_rowids;
+    return !v->t->concurrent && !v->c->request->ordered_rowids;
 }
 
 enum err autoincrement_prepare(struct visit *v)

@@ -60,10 +60,6 @@ enum err locking_begin(struct visit *v, const struct private_start *start)
 {
     struct transaction *t = v->t;
 
-    if (!t->record.packs)
-        return why_set(v->why, ERR_BUSY,
-                       "BEGIN LOCKING is unavailable until the leader knows the release "
-                       "of every node" NOT_APPLIED "retry shortly");
     struct locking *l = calloc(1, sizeof *l);
 
     if (!l || !row_locks_begin(t->all->locks, &l->locker, t->activity_id)) {
@@ -202,7 +198,7 @@ static void locking_rehearse_commit(struct visit *v, struct row_sink *sink)
     struct transaction *t = v->t;
 
     buf_clear(&t->record.commit_ids);
-    if (v->now->rules >= DB_RULES_COMMIT_IDS) t->ids.for_commit = &t->record.commit_ids;
+    t->ids.for_commit = &t->record.commit_ids;
     v->run.sink = sink;
     (void)serve_statements(v);
     t->ids.for_commit = NULL;

@@ -4,15 +4,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "core/base/wire.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/request/key.h"
 
-enum { USER_MAX = 255, DECODED_STEP = 200, DECODED_PARAMETER = 40 }; /* bytes */
+enum { USER_MAX = 255 }; /* bytes */
 /* Only one entry is decoded at a time. With the default limit, this lets it take as much as the
  * largest plain write. */
 enum { DECODED_PARTS = 5 };
-enum { ENTRY_STEPS = 9 }; /* the field of TransactionEntry */
 
 size_t record_append(struct buf *record, const ProtobufCMessage *m)
 {
@@ -23,17 +21,15 @@ size_t record_append(struct buf *record, const ProtobufCMessage *m)
     return len;
 }
 
-void record_begin(struct record *record, const Rqlite__QueryRequest *q, uint32_t rules)
+void record_begin(struct record *record, const Rqlite__QueryRequest *q)
 {
     enum { USUAL_BYTES = 1000 };
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
 
     (void)buf_reserve(&record->fields, USUAL_BYTES);
-    record->packs = rules >= DB_RULES_REPEATED_STEPS;
-    if (record->packs) {
-        (void)buf_reserve(&record->steps.bytes, USUAL_BYTES);
-        record->recent = malloc(RECORD_TEMPLATES * sizeof *record->recent);
-    }
+    (void)buf_reserve(&record->steps.bytes, USUAL_BYTES);
+    record->recent = malloc(RECORD_TEMPLATES * sizeof *record->recent);
+    if (!record->recent) record->fields.error = ERR_NOMEM;
     m.conn_settings = q->conn_settings;
     m.counters = q->counters;
     if (q->conn_settings) (void)record_append(&record->fields, &m.base);
@@ -70,7 +66,7 @@ void record_truncate(struct record *record, const struct record_mark *mark)
 bool record_lacks_memory(const struct record *record)
 {
     return buf_error(&record->fields) || buf_error(&record->steps.bytes) ||
-           buf_error(&record->commit_ids) || (record->packs && !record->recent);
+           buf_error(&record->commit_ids);
 }
 
 uint32_t record_needs_rules(const struct record *record)
@@ -88,42 +84,13 @@ size_t record_temp(struct record *record, struct blob *image)
     return record_append(&record->fields, &m.base);
 }
 
-static uint64_t record_add_unpacked(struct buf *record, const struct db_stmt *s,
-                                    const struct db_step *step)
-{
-    Rqlite__Step one = RQLITE__STEP__INIT;
-    size_t before = record->len;
-
-    one.how = step->how;
-    one.time_ns = step->time_ns;
-    one.seed = step->seed;
-    one.digest = step->digest;
-    one.used = step->used;
-    one.tables = step->tables;
-    one.guarded = step->guarded;
-    one.ids = (int64_t *)(uintptr_t)step->ids;
-    one.n_ids = step->n_ids;
-    statements_write(record, s, true);
-
-    size_t len = rqlite__step__get_packed_size(&one);
-    uint8_t *to = buf_reserve(record, wire_bytes_size(len));
-    if (!to) return 0;
-    rqlite__step__pack(&one, wire_put_number(to, WIRE_TAG(ENTRY_STEPS, WIRE_BYTES), len));
-    buf_advance(record, wire_bytes_size(len));
-
-    size_t decoded =
-        DECODED_STEP + s->n_params * DECODED_PARAMETER + step->n_ids * sizeof *step->ids;
-
-    return record->len - before + decoded / DECODED_PARTS;
-}
-
 /* The index of the template of s, which is added unless a recent one equals it. */
 static size_t record_find_template(struct record *record, const struct db_stmt *s)
 {
     struct buf *fields = &record->fields;
     size_t offset = fields->len, n = record->n_templates;
 
-    statements_write(fields, s, false);
+    statements_write(fields, s);
     if (record_lacks_memory(record)) return 0;
     size_t len = fields->len - offset;
 
@@ -143,7 +110,6 @@ static size_t record_find_template(struct record *record, const struct db_stmt *
 uint64_t record_add(struct record *record, const struct db_stmt *s,
                     const struct db_step *step)
 {
-    if (!record->packs) return record_add_unpacked(&record->fields, s, step);
     size_t before = record->fields.len + record->steps.bytes.len;
     size_t known = record->n_templates, index = record_find_template(record, s);
     size_t decoded = index < known ? 0 : sizeof *s + s->n_params * sizeof *s->params;
@@ -190,7 +156,7 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
     if (record) m.grants = q->grants;
     m.print = o->n > 0 ? o->print | 1 : 0;
     m.settings = o->opens ? 0 : settings;
-    if (record && record->packs) {
+    if (record) {
         m.packed_steps =
             (ProtobufCBinaryData){record->steps.bytes.len, record->steps.bytes.data};
         m.templates = record->n_templates;

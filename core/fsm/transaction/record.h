@@ -14,7 +14,6 @@ enum { RECORD_TEMPLATES = 64 };
 
 struct record { /* all zeros: empty */
     struct buf fields;
-    bool packs; /* it has the format of DB_RULES_REPEATED_STEPS, and uses the following */
     struct step_list steps;
     struct buf commit_ids; /* as in db_told */
     size_t n_templates;
@@ -29,7 +28,7 @@ struct record_mark {
     struct step_previous previous;
 };
 
-/* Of a record that packs: remember its end, and drop the steps that were added since. */
+/* Remember its end, and drop the steps that were added since. */
 struct record_mark record_mark(const struct record *record);
 void record_truncate(struct record *record, const struct record_mark *mark);
 
@@ -50,7 +49,7 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
 uint64_t record_key_hash(const char *user, const char *token);
 
 /* Before the first step: the settings and counters with which the transaction begins. */
-void record_begin(struct record *record, const Rqlite__QueryRequest *q, uint32_t rules);
+void record_begin(struct record *record, const Rqlite__QueryRequest *q);
 void record_clear(struct record *record);
 bool record_lacks_memory(const struct record *record);
 /* At any time: the TEMP database with which it began. Returns the bytes added. */

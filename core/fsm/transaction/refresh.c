@@ -35,7 +35,6 @@ static bool refresh_step(struct visit *v, const struct step_cursor *c,
                               .stop = v->run.stop,
                               .max_steps = v->run.max_steps,
                               .max_disk = v->run.max_disk,
-                              .rules = v->run.rules,
                               .grants = v->run.grants};
 
     if (!refresh_keeps_guarded(v, step.guarded, origin)) return false;
@@ -77,7 +76,6 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
     struct refresh_origin origin = {.base = private_base(t->db)};
     struct arena arena;
 
-    CHECK(t->record.packs);
     *cost = 0;
     private_end(t->db);
     enum err e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,

@@ -12,7 +12,6 @@
 #include "core/node/serve/serve.h"
 #include "core/node/startup/options.h"
 #include "core/node/state/state.h"
-#include "core/node/versions/versions.h"
 
 enum { RETRY_MS = 1000 };
 
@@ -65,16 +64,11 @@ static void keys_reset_propose(struct keys_reset *k)
 
 static void keys_reset_consider(struct keys_reset *k, uint64_t now_ms)
 {
-    struct node_facts f;
-
     if (atomic_load(&k->proposing) || !state_is_filled(k->o.state)) return;
     k->due =
         !atomic_load(&k->applied) && !db_setting_is_on(k->o.db, "foreign_keys", true);
     if (!k->due || now_ms < k->retry_ms) return;
-    state_read(k->o.state, &f);
-    /* With an older version, a migration that is under way would delete child rows. */
-    if (!f.caught_up || versions_current(k->o.versions) < DB_RULES_DROP_KEEPS_CHILDREN)
-        return;
+    if (!state_is_caught_up(k->o.state)) return;
     k->retry_ms = now_ms + RETRY_MS;
     keys_reset_propose(k);
 }

@@ -18,7 +18,6 @@ struct keys_reset; /* opaque */
 struct keys_reset_options { /* all borrowed */
     const struct node_options *node;
     struct node_state *state;
-    struct versions *versions;
     struct serve *serve;
     struct db *db;
 };

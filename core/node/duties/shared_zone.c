@@ -14,7 +14,6 @@
 #include "core/node/serve/serve.h"
 #include "core/node/startup/options.h"
 #include "core/node/state/state.h"
-#include "core/node/versions/versions.h"
 #include "core/raft/transport/peers.h"
 
 enum { RETRY_MS = 1000, QUIET_MS = 600000 };
@@ -82,8 +81,8 @@ static void shared_zone_propose(struct shared_zone *s, bool has_data)
 {
     Rqlite__Statement statement = RQLITE__STATEMENT__INIT, *statements = &statement;
     Rqlite__ExecuteRequest request = RQLITE__EXECUTE_REQUEST__INIT;
-    /* No index can have this name. The drop counts as a change, so the snapshot before a
-     * rollback covers its entry. An empty database must stay unchanged, or it would be backed up
+    /* No index can have this name. The drop counts as a change, so the snapshot at a
+     * clean stop covers its entry. An empty database must stay unchanged, or it would be backed up
      * instead of restored. */
     char drop[] = "DROP INDEX IF EXISTS sqlite_time_zone", read[] = "SELECT 1";
 
@@ -115,39 +114,26 @@ static bool shared_zone_store(struct shared_zone *s, const struct comparison *c,
 }
 
 static void shared_zone_warn(struct shared_zone *s, const struct comparison *c,
-                             bool is_withheld, uint64_t now_ms)
+                             uint64_t now_ms)
 {
-    if (now_ms < s->quiet_ms || !(is_withheld || c->other_voter)) return;
+    if (now_ms < s->quiet_ms || !c->other_voter) return;
     s->quiet_ms = now_ms + QUIET_MS;
-    if (is_withheld)
-        logger_warn(s->o.node->logger, "store",
-                    "'localtime' in writes is UTC instead of %s, until an index rebuild "
-                    "fits: see store.rules.action in /status (docs/guides/time-zone.md)",
-                    s->own.name);
-    else
-        logger_warn(
-            s->o.node->logger, "store",
-            "'localtime' stays in %s, because the voters' time zones differ: this "
-            "node has %s, and node %s has %s. Give all hosts one zone, or pass "
-            "-time-zone (docs/guides/time-zone.md)",
-            zone_name(zones_stored(s->o.db)), s->own.name, c->other_voter, c->other_name);
+    logger_warn(s->o.node->logger, "store",
+                "'localtime' stays in %s, because the voters' time zones differ: this "
+                "node has %s, and node %s has %s. Give all hosts one zone, or pass "
+                "-time-zone (docs/guides/time-zone.md)",
+                zone_name(zones_stored(s->o.db)), s->own.name, c->other_voter,
+                c->other_name);
 }
 
 uint64_t shared_zone_run(void *shared_zone, uint64_t now_ms)
 {
     struct shared_zone *s = shared_zone;
     const struct comparison c = shared_zone_compare(s);
-    /* Entries of an older version have no zone. */
-    bool waits = s->o.node->zone && c.sharing != ZONES_DIFFER &&
-                 versions_current(s->o.versions) < DB_RULES_TIME_ZONE;
-    bool pending = waits;
 
-    zones_share(s->o.db, waits && !s->o.node->zone_is_named ? ZONES_DIFFER : c.sharing);
-    if (raft_role(s->o.raft) == RAFT_LEADER && state_is_caught_up(s->o.state)) {
-        shared_zone_warn(s, &c, waits && versions_is_held(s->o.versions), now_ms);
-        pending = waits || shared_zone_store(s, &c, now_ms);
-    } else if (raft_role(s->o.raft) == RAFT_LEADER) {
-        pending = true;
-    }
-    return pending ? now_ms + RETRY_MS : SCHEDULE_NEVER;
+    zones_share(s->o.db, c.sharing);
+    if (raft_role(s->o.raft) != RAFT_LEADER) return SCHEDULE_NEVER;
+    if (!state_is_caught_up(s->o.state)) return now_ms + RETRY_MS;
+    shared_zone_warn(s, &c, now_ms);
+    return shared_zone_store(s, &c, now_ms) ? now_ms + RETRY_MS : SCHEDULE_NEVER;
 }

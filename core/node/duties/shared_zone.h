@@ -21,7 +21,6 @@ struct shared_zone_options { /* all borrowed */
     struct node_state *state;
     struct raft *raft;
     struct peers *peers; /* NULL without a Raft port */
-    struct versions *versions;
     struct serve *serve;
     struct db *db;
 };
