@@ -66,14 +66,16 @@ static enum err seed_load(struct seed *s, const char *file, const struct snapsho
     const struct db_context ctx = {
         .index = m->index, .term = m->term, .seed = rand_entropy(), .rules = DB_RULES};
     struct db_reader *r = NULL;
-    uint32_t rules = ctx.rules, sqlite = db_sqlite_number();
+    bool has_wrong_index = false;
     enum err e = db_reader_open(s->db, &r, why);
 
-    if (!e) e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, &rules, why);
+    if (!e)
+        e = dbfile_check(file, r, 0, NULL, s->node.logger, s->warning, &has_wrong_index,
+                         why);
     db_reader_close(r);
     if (!e)
-        e = dbfile_apply_replace(s->db, &ctx, file, NULL, rules == ctx.rules ? sqlite : 0,
-                                 why);
+        e = dbfile_apply_replace(s->db, &ctx, file, NULL,
+                                 has_wrong_index ? 0 : db_sqlite_number(), why);
     unlink(file);
     return e;
 }

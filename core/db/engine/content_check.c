@@ -21,8 +21,6 @@ enum err content_check_apply(struct db *d, const struct blob *payload, struct wh
     enum err e = db_commit(d, why);
     if (e) return e;
 
-    /* The entry has no version, and every release must compute the same virtual columns. */
-    db_conn_set_version(d->w, DB_RULES_CONTENT_CHECK);
     db_scan_begin(d);
     int rc = db_effect_contents(d);
     db_scan_end(d);

@@ -6,8 +6,6 @@
 
 #include "core/base/buf.h"
 #include "core/base/logger.h"
-#include "core/base/map.h"
-#include "core/db/sql/newer.h"
 #include "core/db/sql/text.h"
 
 static const char list[] =
@@ -20,8 +18,8 @@ static const char list[] =
     "  FILTER (WHERE x.key AND l.\"unique\"),"
     " iif(l.origin = 'pk' AND min(x.cid) >= 0,"
     "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
-    "   ' AND ') FILTER (WHERE x.key), NULL), l.partial,"
-    " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE "), t.sql"
+    "   ' AND ') FILTER (WHERE x.key), NULL),"
+    " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE ")"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
     " JOIN temp.pragma_index_xinfo(l.name) AS x"
@@ -34,40 +32,8 @@ static char *indexes_text_of(sqlite3_stmt *s, int column)
     return strdup(text ? text : "");
 }
 
-/* Maps an index's name to one allocation: that name, a NUL, and its CREATE statement. */
-static int indexes_note_sql(void *by_name, int n, char **row, char **columns)
-{
-    size_t name = strlen(row[0]), sql = strlen(row[1]);
-    char *both = malloc(name + sql + 2);
-    void *replaced = NULL;
-
-    (void)n, (void)columns;
-    if (!both) return 1;
-    memcpy(mempcpy(both, row[0], name + 1), row[1], sql + 1);
-    enum err e = map_put(by_name, both, name, both, &replaced);
-
-    free(e ? both : replaced);
-    return e != ERR_OK;
-}
-
-/* All of them when out of memory. The index of a constraint has no SQL. */
-static unsigned indexes_versions_of(const struct index *i, const char *table_sql,
-                                    const struct map *by_name)
-{
-    const char *both = map_get(by_name, i->name, strlen(i->name));
-
-    if (!table_sql) return ~0U;
-    if (both) return newer_of_index(table_sql, both + strlen(both) + 1);
-    if (!i->computed) return 0;
-    char *keys = sqlite3_mprintf("(%s)", i->keys);
-    unsigned versions = keys ? newer_of_index(table_sql, keys) : ~0U;
-
-    sqlite3_free(keys);
-    return versions;
-}
-
 /* Adds the current row of the list. */
-static int indexes_add(struct indexes *in, sqlite3_stmt *s, const struct map *by_name)
+static int indexes_add(struct indexes *in, sqlite3_stmt *s)
 {
     if ((in->n & (in->n - 1)) == 0) {
         struct index *more = realloc(in->all, (in->n ? 2 * in->n : 1) * sizeof *more);
@@ -86,37 +52,21 @@ static int indexes_add(struct indexes *in, sqlite3_stmt *s, const struct map *by
         .ordered = sqlite3_column_int(s, 4) != 0,
         .keys = indexes_text_of(s, 5),
         .finds = is_table ? indexes_text_of(s, 6) : NULL,
-        .partial = sqlite3_column_int(s, 7) != 0,
-        .has_like = sqlite3_column_int(s, 8) != 0,
+        .has_like = sqlite3_column_int(s, 7) != 0,
     };
     if (!i->name || !i->table || !i->columns || !i->keys || (is_table && !i->finds))
         return SQLITE_NOMEM;
-    i->versions =
-        indexes_versions_of(i, (const char *)sqlite3_column_text(s, 9), by_name);
-    if (!is_table && (i->computed || i->ordered || i->versions)) i->state = MAY_NOT_FIT;
+    if (!is_table && (i->computed || i->ordered)) i->state = MAY_NOT_FIT;
     return SQLITE_OK;
 }
 
-/* The schema table has no index, so it is read a fixed number of times. */
 int indexes_read(sqlite3 *sqlite, struct indexes *in)
 {
     sqlite3_stmt *s = NULL;
-    struct map by_name;
-    size_t at = 0;
-
-    map_init(&by_name, 0);
-    int rc = sqlite3_exec(sqlite,
-                          "SELECT name, sql FROM main.sqlite_schema"
-                          " WHERE type = 'index' AND name NOT NULL AND sql NOT NULL",
-                          indexes_note_sql, &by_name, NULL);
-
-    if (rc == SQLITE_ABORT) rc = SQLITE_NOMEM;
-    if (rc == SQLITE_OK) rc = sqlite3_prepare_v2(sqlite, list, -1, &s, NULL);
+    int rc = sqlite3_prepare_v2(sqlite, list, -1, &s, NULL);
     while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW)
-        rc = indexes_add(in, s, &by_name);
+        rc = indexes_add(in, s);
     sqlite3_finalize(s);
-    for (void *both; (both = map_next(&by_name, &at));) free(both);
-    map_fini(&by_name);
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 

@@ -122,10 +122,11 @@ int dbfile_progress(void *allowance);
 void dbfile_watch(sqlite3 *sqlite, struct db_allowance *a);
 
 /* reindex.c: make those indexes of the file anew that do not fit its tables, or might
- * not; with the extensions of d, which may be NULL.  warning, rules: as of dbfile_check(). */
+ * not; with the extensions of d, which may be NULL.  The rest is as for dbfile_check(), but
+ * has_wrong_index may be NULL: such a file is then refused. */
 enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
                         struct db_allowance *a, struct logger *logger, char *warning,
-                        uint32_t *rules, struct why *why);
+                        bool *has_wrong_index, struct why *why);
 
 /* reindex.c: what stands behind FROM where the rows of a table are read from itself, not from
  * an index that has all of them; for sqlite3_free().  NULL: SQLite cannot tell. */

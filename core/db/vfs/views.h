@@ -24,7 +24,6 @@ struct view_label { /* what the writer says of a state */
     uint64_t
         changed; /* no entry after it, up to index, has changed the content; never 0 */
     unsigned schemas, replaced;
-    unsigned indexes_version, indexes_depend_on; /* as in struct db */
     bool keys;
 };
 

@@ -31,7 +31,6 @@ struct placement_options { /* all borrowed */
     const struct heal *heal;
     struct room *room;
     struct auto_transfer *transfer;
-    const struct versions *versions;
     struct serve *serve;
 };
 

@@ -73,7 +73,6 @@ struct node {
     struct snapshot_store *store;
     struct snapshots *snapshots;
     struct rand rand;         /* node loop */
-    uint32_t logged_rules;    /* at startup, as settings_know_log() found them */
     struct keystream secrets; /* node loop: the seeds and keys of entries */
 
     /* Repair. */

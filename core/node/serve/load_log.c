@@ -9,7 +9,6 @@
 #include "core/base/pb.h"
 #include "core/base/process.h"
 #include "core/base/progress.h"
-#include "core/db/sql/newer.h"
 #include "core/fsm/apply/command.h"
 #include "core/base/rand.h"
 #include "core/node/serve/file_job.h"
@@ -156,14 +155,6 @@ bool load_log_staged(struct loading *l, const Rqlite__LoadChunk *m)
     return was_proposed;
 }
 
-uint32_t load_log_sqlite(const struct loading *l)
-{
-    if (l->index_rules &&
-        newer_between(l->index_rules, versions_agreed(l->serve->o.versions)))
-        return 0;
-    return db_sqlite_number();
-}
-
 void load_log_chunks(struct loading *l, int fd, uint64_t size,
                      Rqlite__ScriptRequest *script)
 {
@@ -200,7 +191,7 @@ void load_log_chunks(struct loading *l, int fd, uint64_t size,
             m.script = script;
             m.if_empty = l->request->if_empty;
             m.crc32c = crc;
-            m.sqlite = load_log_sqlite(l);
+            m.sqlite = l->sqlite;
         }
         if (!load_log_propose(l, &m.base, COMMAND_LOAD,
                               m.script ? l->request->base.sink : NULL))

@@ -21,17 +21,14 @@ struct loading {
     uint64_t fastest_ns; /* of any chunk, from its proposal until it was applied */
     struct why why;      /* of the first chunk that failed */
     uint64_t raft_index;
-    uint32_t index_rules; /* the state machine version that computed a file's indexes */
+    uint32_t
+        sqlite; /* the number of the SQLite that checked a file; 0: every node checks its indexes */
     uint64_t bytes; /* of the whole, if it becomes the database, until the first chunk */
     bool begun;     /* a chunk has been applied */
     bool given_up;  /* the next one tells the nodes so */
 };
 
 void load_log_init(struct loading *l, struct request_load *c);
-
-/* The SQLite version to log for a file's indexes. It is 0, so that every node checks them, if the
- * cluster computes other values. */
-uint32_t load_log_sqlite(const struct loading *l);
 
 /* Propose one message, after waiting if too many are in flight. False: the load failed. */
 bool load_log_propose(struct loading *l, const ProtobufCMessage *m, uint8_t type,

@@ -108,7 +108,7 @@ bool load_stage(struct loading *l, int fd, const char *path)
         m.last = true;
         m.size = g.size;
         m.if_empty = l->request->if_empty;
-        m.sqlite = load_log_sqlite(l);
+        m.sqlite = l->sqlite;
         g.was_proposed = load_log_staged(l, &m);
     }
     g.mail.deliver = load_stage_deliver_end;

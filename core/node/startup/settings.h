@@ -39,10 +39,10 @@ MUST_USE enum err settings_keep(const struct net_settings *s,
 /*
  * At a start, the same: is the newest write that the log holds beyond the newest snapshot one
  * that this version can apply?  ERR_UNSUPPORTED: a newer one has acknowledged it, and has to
- * be started again.  *rules: that write's state machine version; 0 if there is none.
+ * be started again.
  */
 MUST_USE enum err settings_know_log(const struct node_options *o, struct wal *wal,
-                                    uint64_t index, uint32_t *rules, struct why *why);
+                                    uint64_t index, struct why *why);
 
 /* Pure: may this node, me, with its settings and that peer be members of one cluster?
  * ERR_INVALID, and why names both values and what to do. */
