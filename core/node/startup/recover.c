@@ -170,7 +170,6 @@ static enum err recover_open_all(struct recovery *r, struct why *why)
     struct db_options dbo = {.path = o->on_disk ? r->db_path : NULL,
                              .scratch_dir = r->scratch,
                              .foreign_keys = o->foreign_keys,
-                             .imitate_legacy = options_imitate_legacy(o),
                              .extensions = o->extensions,
                              .n_extensions = o->n_extensions,
                              .logger = o->logger};
