@@ -203,52 +203,6 @@ static enum err convert_replay(struct conversion *c, struct why *why)
     return ERR_OK;
 }
 
-static bool convert_confirms_additions(const struct conversion *c)
-{
-    return c->diff && c->evidence.is_matched &&
-           c->evidence.position.index >= c->risks.addition;
-}
-
-static enum err convert_replay_again(struct conversion *c, bool has_additions,
-                                     struct why *why)
-{
-    diff_free(c->diff);
-    buf_fini(&c->of_replay.rows);
-    buf_fini(&c->of_replay.volatile_values);
-    unlink(c->pass.path);
-    *c = (struct conversion){.source = c->source,
-                             .o = c->o,
-                             .verdict = c->verdict,
-                             .facts = c->facts,
-                             .pass = c->pass};
-    c->pass.has_additions = has_additions;
-    return convert_replay(c, why);
-}
-
-/* The directory does not tell v10.7, which has the additions of SQLite 3.54, from earlier releases
- * of v10, where they give NULL. The replay that rqlite's file follows further decides. */
-static enum err convert_replay_as_rqlite(struct conversion *c, struct why *why)
-{
-    enum err e = convert_replay(c, why);
-    const uint64_t reached = c->evidence.position.index;
-
-    if (c->pass.release != TAIL_V10 || !c->risks.addition ||
-        (!e && convert_confirms_additions(c)))
-        return e;
-    const bool has_failed = e != ERR_OK;
-
-    e = convert_replay_again(c, true, why);
-    if (!has_failed && (e || c->evidence.position.index < reached))
-        e = convert_replay_again(c, false, why);
-    if (!e && !convert_confirms_additions(c))
-        verdict_warn(c->verdict,
-                     "log entry %" PRIu64 " uses a date modifier or a format of SQLite "
-                     "3.54, and rqlite's database file does not confirm its result. It "
-                     "was replayed as in rqlite %s v10.7",
-                     c->risks.addition, c->pass.has_additions ? "since" : "before");
-    return e;
-}
-
 /* --- the facts ------------------------------------------------------------------------- */
 
 static bool convert_was_served(const struct conversion *c)
@@ -551,7 +505,7 @@ static enum err convert_refuse(const struct conversion *c, enum choice_source so
 static enum err convert_choose(struct conversion *c, const char *copy, bool *uses_file,
                                struct why *why)
 {
-    enum err e = convert_replay_as_rqlite(c, why);
+    enum err e = convert_replay(c, why);
 
     if (e && e != ERR_NO_SPACE && c->index) {
         convert_advise_choice(c, false);

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /* Database.Load: chunks are spooled to the exchange's scratch file, then loaded. */
 #include "core/base/gunzip.h"
-#include "core/db/sql/rules.h"
 #include "gateway/common/load_file.h"
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
@@ -70,21 +69,6 @@ void grpc_load_chunk(struct grpc_call *c, const void *message)
         grpc_fail(c, &why);
 }
 
-/* Ends the call if the load would ignore its condition. */
-static bool grpc_load_refuse_if_empty(struct grpc_call *c, bool is_file)
-{
-    if (!is_file)
-        grpc_end(c, GRPC_STATUS(INVALID_ARGUMENT, REJECTED,
-                                "if_empty needs a SQLite file; nothing was loaded"));
-    else if (router_has_older_nodes(backend_of(c->x)->router, DB_RULES_LOAD_IF_EMPTY))
-        grpc_end(c, GRPC_STATUS(UNAVAILABLE, NOT_EXECUTED,
-                                "not all nodes are known to support if_empty; nothing "
-                                "was loaded; retry once all are running and upgraded"));
-    else
-        return false;
-    return true;
-}
-
 void grpc_load(struct grpc_call *c)
 {
     static const struct row_sink_ops ops = {.columns = null_columns,
@@ -103,7 +87,11 @@ void grpc_load(struct grpc_call *c)
     if (n < 0)
         grpc_end(c, GRPC_STATUS(INTERNAL, NOT_EXECUTED, "cannot read the scratch file"));
     if (n <= 0 || load_refuse_other(x, head, n)) return;
-    if (c->if_empty && grpc_load_refuse_if_empty(c, load_is_sqlite(head, n))) return;
+    if (c->if_empty && !load_is_sqlite(head, n)) {
+        grpc_end(c, GRPC_STATUS(INVALID_ARGUMENT, REJECTED,
+                                "if_empty needs a SQLite file; nothing was loaded"));
+        return;
+    }
 
     struct upload *u = grpc_request_new(c, REQUEST_LOAD, sizeof *u);
     if (!u) return;

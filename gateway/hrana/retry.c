@@ -47,8 +47,7 @@ static const char *retry_add_call(struct hrana_call *c, const struct hrana_step 
 
         if (sql_creates_temp(&s->class) || s->class.verb == SQL_ATTACH)
             return "TEMP objects or ATTACH";
-        if (migration_takes_several_calls(c, s))
-            return "ALTER COLUMN, or with DROP TABLE during an upgrade";
+        if (s->alter_column) return "ALTER COLUMN";
         writes |= retry_writes(s);
     }
     if (writes && (c->retry.keyed || *has_read))

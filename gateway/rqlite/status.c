@@ -48,8 +48,6 @@ static void status_add_http(struct doc *root, struct gateway *g,
         doc_add_textn(section, "local_node_addr", raft_addr->v.text.s,
                       raft_addr->v.text.n);
     doc_add_text(section, "timeout", "30s");
-    doc_add_bool(http, "idempotency_keys", true); /* older clients look for it, */
-    doc_add_bool(http, "nofk", true);             /* and older shells for this */
     queue_status(s->queue, doc_add_object(http, "queue"));
     status_add_tls(doc_add_object(http, "tls"), &g->options);
     live_status(s->live, doc_add_object(http, "watch"));

@@ -18,7 +18,5 @@ void cluster_search(struct lineage preferred, struct lineage candidate);
 /* May a new channel be used? If not, sets an outcome with which nothing was executed. */
 bool cluster_search_admit(struct channel *channel, bool has_other_hosts,
                           struct call_outcome *outcome);
-/* While on, that also probes an only host, so that it refuses a server that is too old. */
-void cluster_search_probe_every_channel(bool on);
 
 #endif

@@ -36,7 +36,6 @@ bool limited_begin(struct request *q)
     if (q->kind != REQUEST_EXECUTE) return true;
     struct request_execute *c = LIST_ITEM(q, struct request_execute, base);
 
-    c->needs_rules = DB_RULES_TABLE_PERMISSIONS;
     if (c->has_grants || limited_append(c)) return true;
     (void)why_set(&q->why, ERR_NOMEM, "out of memory");
     return false;
@@ -51,16 +50,4 @@ void limited_end(struct request *q)
     blob_unref(c->request);
     c->request = c->without_grants;
     c->without_grants = NULL;
-}
-
-unsigned limited_method(const struct request *q, unsigned usual)
-{
-    if (!q->grants) return usual;
-    switch (q->kind) {
-    case REQUEST_EXECUTE: return NET_DATABASE_LIMITED_EXECUTE;
-    case REQUEST_QUERY:
-    case REQUEST_MIXED: return NET_DATABASE_LIMITED_QUERY;
-    case REQUEST_TRANSACT: return NET_DATABASE_LIMITED_TRANSACT;
-    default: return usual;
-    }
 }

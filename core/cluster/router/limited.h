@@ -18,8 +18,4 @@ MUST_USE bool limited_begin(struct request *q);
 /* Gives the caller its own message back, also after a failure. */
 void limited_end(struct request *q);
 
-/* The method by which q is forwarded. An older leader would ignore the grants, so it does not
- * know that method. */
-unsigned limited_method(const struct request *q, unsigned usual);
-
 #endif

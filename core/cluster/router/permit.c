@@ -166,7 +166,6 @@ static const struct {
 } own_authority[] = {
     /* A batch of queued writes, whose users it has checked itself. */
     {&net_service_database, NET_DATABASE_EXECUTE},
-    {&net_service_database, NET_DATABASE_LIMITED_EXECUTE},
     /* To be let in again as itself: it was a member before its disk was exchanged. */
     {&net_service_cluster, NET_CLUSTER_JOIN},
     /* Changes that it has to pass on, and lacks (borrow.h). */
@@ -223,8 +222,7 @@ bool permit_still_holds(struct router *router, const struct net_call *c, uint32_
 void permit_refuse(struct net_call *c)
 {
     if (permit_asks_as_member(c) &&
-        (net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE) ||
-         net_call_is(c, &net_service_database, NET_DATABASE_LIMITED_EXECUTE)))
+        net_call_is(c, &net_service_database, NET_DATABASE_EXECUTE))
         net_call_refuse(c, ERR_NOT_READY, "this node is not in the cluster (any more)");
     else
         net_call_refuse(c, ERR_UNAUTHORIZED, "unauthorized");

@@ -22,7 +22,6 @@
 
 #include "core/db/conn/conn.h"
 #include "core/db/conn/local.h"
-#include "core/db/sql/rules.h"
 
 /* In alphabetical order, as bsearch() needs them.  fts3_tokenizer() and load_extension()
  * are switched off (core/db/sql/trust.h) and say so themselves.  Not here on purpose:

@@ -21,7 +21,6 @@
 #include "core/db/sql/figures.h"
 #include "core/db/sql/own_tables.h"
 #include "core/db/sql/program.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 /* Settings of a connection.  PRAGMAs that are not here have none: they read, or change

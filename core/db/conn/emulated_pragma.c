@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "core/base/conn_settings.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 bool emulated_pragma_skips(struct db_conn *c, const struct db_pragma *p,

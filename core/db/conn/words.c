@@ -8,7 +8,6 @@
 
 #include "core/db/conn/conn.h"
 #include "core/db/sql/message.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 /* The indexes that the program of the statement opens, as "a, b".  "": it opens none. */

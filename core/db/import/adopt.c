@@ -60,7 +60,6 @@
 #include "core/db/import/proof.h"
 #include "core/db/sql/message.h"
 #include "core/db/sql/own_tables.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 
 struct adopted { /* a virtual table that is owed */

@@ -10,7 +10,6 @@
 #include "core/base/sip.h"
 #include "core/base/text.h"
 #include "core/db/sql/own_tables.h"
-#include "core/db/sql/rules.h"
 #include "core/db/sql/text.h"
 #include "core/db/sql/weight.h"
 

@@ -31,7 +31,6 @@ enum tail_release { TAIL_V7, TAIL_V8_OR_V9, TAIL_V10 };
 struct tail_risks {
     bool foreign_keys;        /* the schema had some, so -fk mattered */
     bool rolled_back;         /* it ended inside a transaction that had written */
-    uint64_t addition;        /* the last entry that used one of SQLite 3.54, or 0 */
     char json_column[32];     /* one that older releases fill differently, or "" */
     char compound_table[100]; /* a CREATE TABLE AS from a compound view, or "" */
 };
@@ -71,7 +70,6 @@ struct tail_options {
     enum tail_release release;
     bool foreign_keys;
     const struct zone *zone; /* NULL: UTC */
-    bool has_additions;      /* those of SQLite 3.54, as since rqlite v10.7 */
     bool had_extensions; /* rqlite loaded some; only then are the following ones loaded */
     const char *const *extensions;
     size_t n_extensions;

@@ -69,13 +69,6 @@ bool record_lacks_memory(const struct record *record)
            buf_error(&record->commit_ids);
 }
 
-uint32_t record_needs_rules(const struct record *record)
-{
-    if (record->commit_ids.len > 0) return DB_RULES_COMMIT_IDS;
-    if (keystream_is_key(record->steps.previous.random_key)) return DB_RULES_KEYED_RANDOM;
-    return record->steps.n > 0 ? DB_RULES_REPEATED_STEPS : 0;
-}
-
 size_t record_temp(struct record *record, struct blob *image)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;

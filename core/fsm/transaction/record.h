@@ -36,9 +36,6 @@ void record_truncate(struct record *record, const struct record_mark *mark);
 uint64_t record_add(struct record *record, const struct db_stmt *s,
                     const struct db_step *step);
 
-/* The oldest state machine version that can decode its steps; 0: any. */
-uint32_t record_needs_rules(const struct record *record);
-
 /* The payload for o, a COMMIT of that user (NULL: none), with REQUEST_SPARE behind it.  record
  * NULL: it only asks what has become of the transaction.  NULL when out of memory. */
 struct blob *record_entry(const struct record *record, uint64_t settings,

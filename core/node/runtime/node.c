@@ -11,11 +11,6 @@ struct node_state *node_state(const struct node *n)
     return n->state;
 }
 
-struct versions *node_versions(const struct node *n)
-{
-    return n->versions;
-}
-
 struct standing *node_standing(const struct node *n)
 {
     return n->standing;

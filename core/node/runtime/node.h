@@ -61,7 +61,6 @@ void node_free(struct node *n); /* stops first; NULL is allowed */
 /* --- components, which live as long as the node ----------------------------------- */
 
 struct node_state *node_state(const struct node *n);
-struct versions *node_versions(const struct node *n);
 struct standing *node_standing(const struct node *n);
 struct serve *node_serve(const struct node *n);
 struct verdicts *node_verdicts(const struct node *n);

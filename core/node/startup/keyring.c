@@ -400,11 +400,7 @@ static enum err keyring_refuse(const struct keyring *k, const struct net_hello *
     if (peer->settings.format == 0)
         return why_set(
             why, ERR_UNSUPPORTED,
-            "what says it is node %s at %s cannot prove that it is a member: "
-            "it speaks as an older version (%s) does, and a member of that "
-            "has to be replaced. Release 71987386 cannot authenticate its peers, so "
-            "there is no rolling upgrade from it: stop all nodes with SIGTERM, then "
-            "start all with the new binary",
+            "what says it is node %s at %s (%s) cannot prove that it is a member",
             peer->node_id, peer->address, peer->software);
     if (accepted && new_here && peer->directory != 0 &&
         !raft_same_directory(peer->directory, atomic_load(k->o.directory)))

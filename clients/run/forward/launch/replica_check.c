@@ -44,7 +44,7 @@ static enum err replica_check_lease(const struct freshness *page, const char *pa
         if (clock_real_ms() >= deadline_ms)
             return why_set(why, ERR_STALE,
                            "the node of %s has no read lease; check that it runs and "
-                           "reaches the leader, and that all voters are upgraded",
+                           "reaches the leader",
                            path);
     }
 }
