@@ -80,7 +80,7 @@ mutate: build/universalmutator/installed $(BUILD)/tests/lib/scratch.o $(BUILD)/t
 SIM_SRC := $(wildcard tests/sim/*.c) tests/lib/faulty_io.c
 # What passes between the parts of a node is looked at on its way.
 SIM_WRAP := -Wl,--wrap=raft_step,--wrap=walworker_run,--wrap=applier_run,--wrap=serve_propose,--wrap=lease_submit,--wrap=views_new,--wrap=transactions_new
-SIM_WRAP += -Wl,--wrap=sem_wait,--wrap=verdict_table_poll,--wrap=verdict_table_init,--wrap=schedule_new,--wrap=peers_send,--wrap=peers_rules,--wrap=clock_coarse_ms
+SIM_WRAP += -Wl,--wrap=sem_wait,--wrap=verdict_table_poll,--wrap=verdict_table_init,--wrap=schedule_new,--wrap=peers_send,--wrap=clock_coarse_ms
 SIM_WRAP += -Wl,--wrap=sqlite3_get_table,--wrap=sqlite3_free_table,--wrap=seal_agree,--wrap=wal_open,--wrap=admission_next,--wrap=applier_took_us
 SIM_WRAP += -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number
 $(BUILD)/tests/sim/sim: $(SIM_SRC:%.c=$(BUILD)/%.o) $(NODE_ARCHIVES)

@@ -13,8 +13,6 @@ from json_connection import Connection
 from test_grpc_wire import frame as grpc_message
 from test_old_build import CALM
 
-LIMITED_EXECUTE = 11
-
 
 def write_users(node, users):
     path = node.directory_of_users / f"users-{node.raft}.json"
@@ -109,7 +107,7 @@ ROUTES = {
 }
 LEADER_ROUTES = {
     "native execute": lambda u, sql: u.native(peer.EXECUTE, peer.statements(sql) + peer.field(4, 1)),
-    "native, claiming grants": lambda u, sql: u.native(LIMITED_EXECUTE, peer.statements(sql) + peer.field(26, "query\nexecute\nschema")),
+    "native, claiming grants": lambda u, sql: u.native(peer.EXECUTE, peer.statements(sql) + peer.field(26, "query\nexecute\nschema")),
     "native request": lambda u, sql: u.native(peer.QUERY, peer.statements(sql) + peer.field(4, 1)),
     "native run": lambda u, sql: u.native(peer.RUN, peer.statements(sql) + peer.field(27, b"")),
 }

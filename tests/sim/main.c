@@ -86,32 +86,31 @@ static void add_stats(struct sim_stats *to, const struct sim_stats *s)
 
 static void print_stats(const struct sim_stats *s)
 {
-    printf("%" PRIu64 " steps, %" PRIu64 " messages, %" PRIu64 " elections, %" PRIu64
-           " entries, %" PRIu64 " writes acknowledged, %" PRIu64 " unknown, %" PRIu64
-           " reads, %" PRIu64 " snapshots taken, %" PRIu64 " of them deltas, %" PRIu64
-           " foldings, %" PRIu64 " streams gone on with, %" PRIu64 " installed, %" PRIu64
-           " membership changes, %" PRIu64 " transfers, %" PRIu64
-           " power losses, %" PRIu64 " of them in the middle of an operation, %" PRIu64
-           " kills and stops, %" PRIu64 " disk errors, %" PRIu64 " starts, %" PRIu64
-           " databases hurt, %" PRIu64 " disks lost, %" PRIu64 " set back, %" PRIu64
-           " damaged, %" PRIu64 " full, %" PRIu64 " writes that nobody can do, %" PRIu64
-           " clusters recovered by hand, %" PRIu64 " writes sent twice, %" PRIu64
-           " starts with another -fk, %" PRIu64 " transactions committed, %" PRIu64
-           " in conflict or lost, %" PRIu64 " COMMITs sent again, %" PRIu64
-           " under the write lease, %" PRIu64 " silent holders, %" PRIu64
-           " busy errors, %" PRIu64 " content checks, %" PRIu64
-           " writes of connections, %" PRIu64 " cancelled, %" PRIu64
-           " abandoned for a snapshot, %" PRIu64 " reads under a lease, %" PRIu64
-           " leaders that reserved time for replays, %" PRIu64 " that did not, %" PRIu64
-           " lasting faults\n",
-           s->steps, s->messages, s->elections, s->commits, s->writes, s->unknown,
-           s->reads, s->taken, s->deltas, s->folds, s->resumed, s->installs, s->changes,
-           s->transfers, s->crashes, s->disk_deaths, s->kills, s->disk_errors,
-           s->restarts, s->hurts, s->losses, s->set_back, s->rotten, s->full, s->wrong,
-           s->recovered, s->repeated, s->otherwise, s->tx_commits, s->tx_aborts,
-           s->tx_repeats, s->tx_leased, s->tx_silent, s->tx_locked, s->content_checks,
-           s->connection_writes, s->cancelled, s->abandoned, s->leased_reads, s->reserved,
-           s->unreserved, s->lasting);
+    printf(
+        "%" PRIu64 " steps, %" PRIu64 " messages, %" PRIu64 " elections, %" PRIu64
+        " entries, %" PRIu64 " writes acknowledged, %" PRIu64 " unknown, %" PRIu64
+        " reads, %" PRIu64 " snapshots taken, %" PRIu64 " of them deltas, %" PRIu64
+        " foldings, %" PRIu64 " streams gone on with, %" PRIu64 " installed, %" PRIu64
+        " membership changes, %" PRIu64 " transfers, %" PRIu64 " power losses, %" PRIu64
+        " of them in the middle of an operation, %" PRIu64 " kills and stops, %" PRIu64
+        " disk errors, %" PRIu64 " starts, %" PRIu64 " databases hurt, %" PRIu64
+        " disks lost, %" PRIu64 " set back, %" PRIu64 " damaged, %" PRIu64
+        " full, %" PRIu64 " writes that nobody can do, %" PRIu64
+        " clusters recovered by hand, %" PRIu64 " writes sent twice, %" PRIu64
+        " starts with another -fk, %" PRIu64 " transactions committed, %" PRIu64
+        " in conflict or lost, %" PRIu64 " COMMITs sent again, %" PRIu64
+        " under the write lease, %" PRIu64 " silent holders, %" PRIu64
+        " busy errors, %" PRIu64 " writes of connections, %" PRIu64 " cancelled, %" PRIu64
+        " abandoned for a snapshot, %" PRIu64 " reads under a lease, %" PRIu64
+        " leaders that reserved time for replays, %" PRIu64 " that did not, %" PRIu64
+        " lasting faults\n",
+        s->steps, s->messages, s->elections, s->commits, s->writes, s->unknown, s->reads,
+        s->taken, s->deltas, s->folds, s->resumed, s->installs, s->changes, s->transfers,
+        s->crashes, s->disk_deaths, s->kills, s->disk_errors, s->restarts, s->hurts,
+        s->losses, s->set_back, s->rotten, s->full, s->wrong, s->recovered, s->repeated,
+        s->otherwise, s->tx_commits, s->tx_aborts, s->tx_repeats, s->tx_leased,
+        s->tx_silent, s->tx_locked, s->connection_writes, s->cancelled, s->abandoned,
+        s->leased_reads, s->reserved, s->unreserved, s->lasting);
 }
 
 static bool run_seed(const struct options *o, uint64_t seed, struct worker *me,

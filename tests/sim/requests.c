@@ -10,7 +10,6 @@
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/router.h"
 #include "core/base/doc.h"
-#include "core/db/engine/content_check.h"
 #include "core/node/duties/past.h"
 #include "tests/sim/sim.h"
 
@@ -111,26 +110,6 @@ static void step_down(struct host *h)
     serve_transfer_leadership(node_serve(h->node), &e->u.base);
 }
 
-static void content_check_settled(struct request *c)
-{
-    struct errand *e = LIST_ITEM(c, struct errand, u.base);
-
-    e->h->w->stats.content_checks += c->why.code == ERR_OK;
-    blob_unref(e->u.query.write.request);
-    settled(c);
-}
-
-/* The entry that a leader proposes after an upgrade. */
-static void content_check(struct host *h)
-{
-    struct errand *e = begin(h, "content check");
-
-    e->u.base.settled = content_check_settled;
-    e->u.query.write.request = content_check_payload();
-    CHECK(e->u.query.write.request != NULL);
-    serve_propose_marker(node_serve(h->node), &e->u.base);
-}
-
 void requests_hand_over(struct host *h, const struct host *to)
 {
     struct errand *e = begin_step_down(h);
@@ -165,7 +144,6 @@ void requests_chaos(struct host *h)
     static void (*const kinds[])(struct host * h) = {ready,    ready, status,   status,
                                                      snapshot, reap,  step_down};
 
-    if (h->w->seed % 10 == 5) content_check(h);
     kinds[sim_below(h->w, sizeof kinds / sizeof kinds[0])](h);
     lanes_look(h->node->loop); /* some ask in a box that the wal lane may answer, too */
 }

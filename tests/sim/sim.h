@@ -344,7 +344,6 @@ void connections_check_end(struct host *h);
 
 bool cancels_run(const struct sim *w);
 bool cancels_mixes_meters(const struct sim *w);
-uint32_t cancels_announced_rules(struct sim *w); /* by a node that starts */
 void cancels_chaos(struct sim *w);
 void cancels_check_end(struct host *h);
 
@@ -355,8 +354,7 @@ uint32_t read_leases_period_ms(struct host *h); /* for a node that starts */
 void read_leases_chaos(struct sim *w);
 /* As at SIGTERM: give up the lease, step down, await the leader's confirmation, and exit. */
 void read_leases_terminate(struct host *h);
-void read_leases_calm(
-    struct sim *w); /* terminating nodes exit, and sim.outdated is upgraded */
+void read_leases_calm(struct sim *w); /* terminating nodes exit */
 void read_leases_check(struct sim *w);
 void read_leases_demand_grants(struct sim *w); /* in calm, to all members that want one */
 
@@ -425,8 +423,8 @@ struct sim_stats {
         resumed, installs, changes, transfers, crashes, kills, disk_deaths, disk_errors,
         restarts, torn, messages, hurts, losses, set_back, rotten, full, wrong, recovered,
         repeated, otherwise, tx_commits, tx_aborts, tx_repeats, tx_leased, tx_silent,
-        connection_writes, tx_locked, content_checks, cancelled, abandoned, leased_reads,
-        reserved, unreserved, lasting;
+        connection_writes, tx_locked, cancelled, abandoned, leased_reads, reserved,
+        unreserved, lasting;
 };
 
 struct sim {
@@ -455,10 +453,9 @@ struct sim {
     struct raft_config founders; /* as the cluster began; owned */
     uint64_t cluster;            /* the one that counts: others may still be there */
     struct host *victim;         /* whose database is hurt, in this run */
-    struct host *outdated;  /* a voter whose release has no read leases; may be NULL */
-    size_t removals;        /* of members, that are not answered yet */
-    unsigned step_downs;    /* requests without a response yet */
-    struct host *candidate; /* of a story: nobody else's timer makes it campaign */
+    size_t removals;             /* of members, that are not answered yet */
+    unsigned step_downs;         /* requests without a response yet */
+    struct host *candidate;      /* of a story: nobody else's timer makes it campaign */
     struct character c;
     uint64_t max_steps;
 

@@ -56,7 +56,6 @@ struct tx {
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
     int n_read;
-    bool may_fall;           /* it ran under a version without rising IDs */
     int64_t ticket;          /* 0: it was told none before its COMMIT */
     bool committed, aborted; /* so it was told, by any answer to its COMMIT */
     size_t place;            /* in the ledger that is being checked, from 1; 0 = none */
@@ -319,9 +318,6 @@ static void submit(struct host *h, struct tx *t, enum step step)
     c->term = raft_term(h->raft);
     c->since_ms = host_now_ms(h);
     c->rows.sink.ops = &rows_ops;
-    for (const struct host *any = h->w->hosts; any < h->w->hosts + HOSTS; any++)
-        t->may_fall |= any->up && raft_role(any->raft) == RAFT_LEADER &&
-                       versions_agreed(node_versions(any->node)) < DB_RULES_RISING_IDS;
     call_fill(c);
     c->q.request = &c->query;
     c->q.arena = &c->arena;
@@ -571,7 +567,7 @@ static void check_ticket(struct host *h, struct arena *a, const struct tx *t)
                      "the row of transaction %" PRIu64 " has not the id that it was told",
                      t->id);
     free(r.values);
-    if (!transactions_count_tickets(h->w) || t->may_fall) return;
+    if (!transactions_count_tickets(h->w)) return;
     r = rows_of(h, arena_printf(a,
                                 "SELECT id FROM tickets JOIN ledger USING(tx) WHERE id > "
                                 "%" PRId64 " AND place < (SELECT place FROM ledger WHERE "

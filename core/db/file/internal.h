@@ -122,8 +122,7 @@ int dbfile_progress(void *allowance);
 void dbfile_watch(sqlite3 *sqlite, struct db_allowance *a);
 
 /* reindex.c: make those indexes of the file anew that do not fit its tables, or might
- * not; with the extensions of d, which may be NULL.  The rest is as for dbfile_check(), but
- * has_wrong_index may be NULL: such a file is then refused. */
+ * not; with the extensions of d, which may be NULL.  The rest is as for dbfile_check(). */
 enum err dbfile_reindex(const char *path, struct db *d, const char *scratch_dir,
                         struct db_allowance *a, struct logger *logger, char *warning,
                         bool *has_wrong_index, struct why *why);

@@ -362,21 +362,6 @@ def test_a_leader_whose_copy_does_not_convert_votes_for_another(cluster):
     assert first.start().one("SELECT count(*) FROM t") == 1 and "another node's is tried" in leader.log()
 
 
-@pytest.mark.exhaustive
-@pytest.mark.usefixtures("brisk")
-@pytest.mark.parametrize("older", [0, 2], ids=["follower", "leader"])
-def test_a_vote_with_the_previous_release_finishes_and_reverts(cluster, previous_release, older):
-    nodes = write_cluster(cluster)
-    before = contents(nodes[older])
-    nodes[older].program = previous_release
-    nodes[2].launch()
-    assert nodes[0].start().one("SELECT count(*) FROM t") == 1
-    nodes[older].wait_ready().kill().program = nodes[1].program
-    assert nodes[older].start().get("/status").json["adoption"]["state"] == "done"
-    cluster.kill()
-    assert revert(nodes[older]).returncode == 0 and contents(nodes[older]) == before
-
-
 @pytest.mark.soak
 @pytest.mark.skipif(not PEER, reason="needs rqlite in RQLITE_PEER")
 @pytest.mark.parametrize("seed", range(10))

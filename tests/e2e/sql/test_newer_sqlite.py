@@ -56,27 +56,9 @@ def test_a_load_computes_the_additions_without_a_warning(node):
 
 
 @pytest.mark.quick
-@pytest.mark.parametrize("stored", ["2027-02-28", None], ids=["since-v10.7", "earlier"])
-def test_an_adoption_replays_the_additions_as_rqlites_file_shows(node, stored):
+def test_an_adoption_replays_the_additions(node):
     write_log(node, V10, command("CREATE TABLE t(a)"), command("INSERT INTO t VALUES(date('2027-02-10', 'end of month'))"))
-    write_file(node, "CREATE TABLE t(a)", f"INSERT INTO t VALUES({stored!r})".replace("None", "NULL"))
+    write_file(node, "CREATE TABLE t(a)", "INSERT INTO t VALUES('2027-02-28')")
     status = node.start().get("/status").json["adoption"]
     assert (status["verdict"], status["warnings"]) == ("equal", [])
-    assert node.query("SELECT a FROM t") == [[stored]]
-
-
-def test_an_adoption_warns_of_additions_that_no_file_confirms(node):
-    write_log(node, V10, command("CREATE TABLE t(a)"), command("INSERT INTO t VALUES(format('%J', 1))"))
-    write_file(node, "CREATE TABLE t(a)")
-    assert "log entry 3 uses a date modifier or a format of SQLite 3.54" in str(node.start().get("/status").json["adoption"]["warnings"])
-    assert node.query("SELECT a FROM t") == [['"1"']]
-
-
-def test_an_adoption_replays_the_log_without_corrections(node):
-    insert = "INSERT INTO t VALUES(5 IS TRUE), (5 IS TRUE)"
-    write_log(node, V10, command("CREATE TABLE t(a)", insert))
-    write_file(node, "CREATE TABLE t(a)", "INSERT INTO t VALUES(1), (0)")
-    status = node.start().get("/status").json["adoption"]
-    assert (status["verdict"], status["warnings"]) == ("equal", [])
-    node.execute(insert)
-    assert node.query("SELECT a FROM t") == [[1], [0], [1], [1]]
+    assert node.query("SELECT a FROM t") == [["2027-02-28"]]

@@ -65,20 +65,3 @@ def test_256_transactions_stay_open_after_a_join(node):
     transactions = [begin(node, join) for _ in range(256)]
     assert figures(node)["open"] == 256 and figures(node)["memory"] < figures(node)["max_memory"] / 2
     assert transactions[0].rows(join) == [[1200 * 3000]]
-
-
-@pytest.mark.soak
-def test_savepoints_leave_the_shadow_tables_of_the_previous_release(previous_release, make_node):
-    old, new = make_node("old"), make_node("new")
-    old.program = previous_release
-    results = []
-    for node in old, new:
-        node.start().execute(TABLE, "CREATE VIRTUAL TABLE f USING fts5(v)", "CREATE VIRTUAL TABLE g USING fts4(v)")
-        rand, seen = random.Random(1), []
-        choices = ["INSERT INTO f VALUES ('a b')", "INSERT INTO g VALUES ('c')", "SAVEPOINT s", "RELEASE s", "SELECT count(*) FROM t"]
-        for _ in range(40):
-            tx = begin(node, *["SAVEPOINT s"] * 3)
-            seen.append(tx.run(*rand.sample([*choices * 2, "ROLLBACK TO s"], 8)))
-            tx.commit()
-        results.append([*seen, node.query("SELECT * FROM f_data"), node.query("SELECT * FROM g_segdir")])
-    assert results[0] == results[1]

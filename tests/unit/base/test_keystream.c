@@ -63,27 +63,11 @@ static void a_stream_equals_openssls_however_it_is_read(void **state)
     assert_memory_equal(got, expected, sizeof got);
 }
 
-static void a_stream_without_a_key_is_that_of_older_entries(void **state)
-{
-    uint8_t expected[13], got[sizeof expected];
-    struct keystream s;
-    struct rand r;
-
-    (void)state;
-    keystream_init(&s, (struct keystream_key){0}, 7);
-    rand_init(&r, 7);
-    keystream_fill(&s, got, sizeof got);
-    rand_fill(&r, expected, sizeof expected);
-    assert_memory_equal(got, expected, sizeof got);
-    assert_true(keystream_u64(&s) == rand_u64(&r));
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_equal_the_vectors_of_rfc_8439),
         cmocka_unit_test(a_stream_equals_openssls_however_it_is_read),
-        cmocka_unit_test(a_stream_without_a_key_is_that_of_older_entries),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -353,9 +353,6 @@ static void the_schema_may_name_what_a_write_cannot_read(void **state)
             " INSERT INTO log SELECT * FROM pragma_freelist_count; END",
             NULL);
     static const char add[] = "ALTER TABLE t RENAME TO u";
-    f.ctx.rules = DB_RULES_UNTOLD;
-    assert_non_null(strstr(execute(&f, add, NULL), DB_NOT_IN_WRITES));
-    f.ctx.rules = DB_RULES;
     assert_text(execute(&f, add, "ALTER TABLE u RENAME COLUMN a TO c",
                         "ALTER TABLE u DROP COLUMN b", NULL),
                 "{} | {} | {}");
@@ -367,9 +364,6 @@ static void the_schema_may_name_what_a_write_cannot_read(void **state)
                 "error: pragma_page_count" DB_NOT_IN_WRITES
                 " | error: dbstat" DB_NOT_IN_WRITES
                 " | error: pragma_freelist_count" DB_NOT_IN_WRITES);
-    f.ctx.rules = DB_RULES_UNTOLD; /* whatever was connected meanwhile */
-    assert_non_null(
-        strstr(execute(&f, "ALTER TABLE u RENAME TO t", NULL), DB_NOT_IN_WRITES));
     fixture_close(&f);
 }
 
@@ -390,8 +384,6 @@ static void t2_no_pointer_comes_or_goes_as_a_parameter(void **state)
     fixture_open(&f, false, false);
     assert_text(query_request(&f, &req), want);
     assert_text(apply_request(&f, &req), want);
-    f.ctx.rules = 0;
-    assert_text(apply_request(&f, &req), want);
     assert_null(
         strstr(execute(&f, "CREATE VIRTUAL TABLE f USING fts4(a)", NULL), "error"));
     fixture_close(&f);
@@ -402,22 +394,19 @@ static void a_table_that_is_only_joined_by_name_counts_as_read(void **state)
     static const char *const joins[] = {
         "INSERT INTO t SELECT 1 FROM t JOIN f USING (a)",
         "INSERT INTO t SELECT 1 FROM f NATURAL JOIN (SELECT 1 a)"};
-    static const uint32_t versions[] = {DB_RULES_CONNECTIONS, DB_RULES_JOINS_BY_NAME};
     enum { FLAGS = PREP_VTAB | PREP_LOOKS };
     struct fixture f;
 
     (void)state;
     fixture_open(&f, false, false);
     execute(&f, "CREATE TABLE t(a)", "CREATE VIRTUAL TABLE f USING rtree(a, x, y)", NULL);
-    for (size_t i = 0; i < 4; i++) {
-        const char *sql = joins[i / 2];
-
-        f.ctx.rules = versions[i % 2];
+    for (size_t i = 0; i < sizeof joins / sizeof *joins; i++) {
+        const char *sql = joins[i];
         assert_null(strstr(execute(&f, "SELECT * FROM f", sql, NULL), "error"));
         const struct db_prep *p = stmt_cached(f.db->w, sql, strlen(sql));
 
         assert_non_null(p);
-        assert_int_equal(p->flags & FLAGS, i % 2 ? FLAGS : 0);
+        assert_int_equal(p->flags & FLAGS, FLAGS);
     }
     fixture_close(&f);
 }

@@ -124,9 +124,8 @@ static void a_cached_statement_keeps_nothing_of_the_last_values(void **state)
                 "read error: no value for the parameter :b");
     execute(f, "CREATE TABLE t(a)", NULL);
     assert_text(TELL(f, "INSERT INTO t VALUES(?)", INT(5)), "id=1 n=1");
-    f->ctx.rules = DB_RULES_ALL_BOUND - 1;
-    assert_text(execute(f, "INSERT INTO t VALUES(?)", NULL), "id=2 n=1");
-    assert_text(query(f, "SELECT a FROM t", NULL), "(a) [5] [null]");
+    assert_text(execute(f, "INSERT INTO t VALUES(?)", NULL),
+                "error: not enough args to execute query: want 1 got 0");
 }
 
 static void a_name_begins_with_a_letter(void **state)
@@ -156,13 +155,11 @@ static void too_few_entries_are_an_error(void **state)
                 "error: not enough args to execute query: want 2 got 1");
     assert_text(execute(f, "INSERT INTO t VALUES(?,?)", NULL),
                 "error: not enough args to execute query: want 2 got 0");
-    f->ctx.rules = DB_RULES_ALL_BOUND - 1;
-    assert_text(execute(f, "INSERT INTO t VALUES(?,?)", NULL), "id=1 n=1");
     struct db_stmt s = {.sql = "INSERT INTO t VALUES(?,?)", .sql_len = 25};
     struct db_request req = {.stmts = &s, .n = 1, .limited = true, .max_steps = 1000000};
     assert_text(apply_request(f, &req),
                 "error: not enough args to execute query: want 2 got 0");
-    assert_text(query(f, "SELECT * FROM t", NULL), "(a, b) [null, null]");
+    assert_text(query(f, "SELECT * FROM t", NULL), "(a, b)");
 }
 
 /* Which a forgotten argument could change or delete. */
@@ -184,10 +181,6 @@ static void rows_that_are_there_need_the_parameters_that_are_meant(void **state)
     assert_text(TELL(f, "UPDATE t SET a=5 WHERE 1=:x AND a=?", NAMED("x", 1), INT(5)),
                 "id=1 n=1");
     assert_text(query(f, "SELECT a FROM t", NULL), "(a) [5]");
-    f->ctx.rules = DB_RULES_UNTOLD; /* as it was acknowledged */
-    assert_text(TELL(f, "UPDATE t SET a=5 WHERE a IS NOT @y", NAMED("Y", 2)), "id=1 n=1");
-    f->ctx.rules = DB_RULES_UNTOLD;
-    assert_text(tell(f, sql[0], NULL, 0), "id=1 n=1");
 }
 
 static void statements_of_one_string_share_the_list(void **state)
@@ -226,9 +219,9 @@ static void record_code(struct row_sink *s, bool read_side, const char *text, si
     text_failed(s, read_side, text, len);
 }
 
-static void an_oversized_value_is_toobig_from_version_18(void **state)
+static void an_oversized_value_is_toobig(void **state)
 {
-    enum { BYTES = 65 << 20, TOOBIG = 18, RANGE = 25 };
+    enum { BYTES = 65 << 20, TOOBIG = 18 };
     static const char sql[] = "CREATE TABLE big AS SELECT ?";
     char *blob = calloc(1, BYTES);
     struct db_param param = {NULL, {.type = DB_BLOB, .u.s = {blob, BYTES}}};
@@ -241,10 +234,8 @@ static void an_oversized_value_is_toobig_from_version_18(void **state)
     fixture_open(&f, false, false);
     ops.failed = record_code;
     f.sink.base.ops = &ops;
-    for (f.ctx.rules = 17; f.ctx.rules <= 18; f.ctx.rules++) {
-        apply_request(&f, &(struct db_request){.stmts = &stmt, .n = 1});
-        assert_int_equal(reported_code, f.ctx.rules == 17 ? RANGE : TOOBIG);
-    }
+    apply_request(&f, &(struct db_request){.stmts = &stmt, .n = 1});
+    assert_int_equal(reported_code, TOOBIG);
     fixture_close(&f);
     free(blob);
 }
@@ -291,7 +282,7 @@ int main(void)
         T(statements_of_one_string_share_the_list),
         T(there_may_be_32766_parameters),
         T(many_may_have_names),
-        T(an_oversized_value_is_toobig_from_version_18),
+        T(an_oversized_value_is_toobig),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

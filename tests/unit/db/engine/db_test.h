@@ -25,7 +25,7 @@
 #include <cmocka.h>
 
 #include "core/base/buf.h"
-#include "core/db/engine/db.h"
+#include "core/db/engine/internal.h"
 
 struct text_sink {
     struct row_sink base;
@@ -171,12 +171,18 @@ static inline void fixture_close(struct fixture *f)
     }
     rmdir(f->dir);
 }
-/* For loops over the supported state machine versions. */
-static inline uint32_t next_rules(uint32_t rules)
+/* Changes the schema without an entry's limits, as an earlier release may have done. */
+static inline void fixture_plant(struct fixture *f, const char *sql)
 {
-    do rules++;
-    while (db_rules_are_unreleased(rules));
-    return rules;
+    struct db_conn *w = f->db->w;
+
+    assert_int_equal(db_commit(f->db, NULL), ERR_OK);
+    w->internal = true;
+    if (sqlite3_exec(w->sqlite, sql, NULL, NULL, NULL))
+        fail_msg("%s", sqlite3_errmsg(w->sqlite));
+    w->internal = false;
+    w->schema->stale = true;
+    atomic_fetch_add(&f->db->schemas, 1);
 }
 /* For tests that each want one in memory, as their state. */
 static inline int fixture_setup(void **state)

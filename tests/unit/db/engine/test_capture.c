@@ -1173,14 +1173,11 @@ static void indexes_of_other_extensions_are_made_anew(void **state)
         check(dbfile_rebuild(g.db, &from, &st, NULL), NULL);
         check(db_reader_open(g.db, &g.reader, NULL), NULL);
         db_renew_indexes(g.db);
-        assert_int_equal(delta(g.db, &m, &next) > 0, i == TOLD);
-        check(db_renew_untold(g.db, NULL), NULL);
-        assert_int_equal(delta(g.db, &m, &next) > 0, i == UNTOLD);
+        assert_int_equal(delta(g.db, &m, &next) > 0, i != SAME);
         if (i != SAME)
             assert_text(query(&g, "PRAGMA integrity_check", NULL),
                         "(integrity_check) ['ok']");
         db_renew_indexes(g.db); /* once is enough */
-        check(db_renew_untold(g.db, NULL), NULL);
         assert_int_equal(delta(g.db, &m, &next), 0);
         model_free(&m);
         fixture_close(&g);

@@ -276,7 +276,7 @@ static void what_is_made_in_temp_ends_with_its_entry(void **state)
 
 /* SQLite keeps in memory how many rows it believes there are, and more.  Does a node that was
  * started just now find the same rows in the same order as one that was not? */
-static bool finds_the_same_after_a_restart(const char *const asked[3], uint32_t rules)
+static bool finds_the_same_after_a_restart(const char *const asked[3])
 {
     struct fixture f[2];
     char *answers[2];
@@ -284,7 +284,6 @@ static bool finds_the_same_after_a_restart(const char *const asked[3], uint32_t 
 
     for (int k = 0; k < 2; k++) {
         fixture_open(&f[k], false, false);
-        f[k].ctx.rules = rules;
         execute(&f[k], "CREATE TABLE c(id INTEGER PRIMARY KEY, r)",
                 "CREATE TABLE o(id INTEGER PRIMARY KEY, no UNIQUE, r)",
                 "CREATE TABLE found(a, b)",
@@ -329,24 +328,7 @@ static void e5_no_plan_follows_from_what_was_asked_before(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        if (!finds_the_same_after_a_restart(cases[i], DB_RULES))
-            fail_msg("%s", cases[i][0]);
-}
-
-/* By what SQLite had kept of earlier statements: the log has to give them again. */
-static void older_entries_find_the_rows_that_they_found(void **state)
-{
-    static const char *const kept[][3] = {
-        {"CREATE INDEX i ON o(r) USING BTREE", "", FIND},
-        {"EXPLAIN CREATE INDEX i ON o(r)", FIND, FIND},
-    };
-    static const char *const figures[3] = {
-        "INSERT INTO sqlite_stat1 VALUES('o', NULL, '100000')", "", FIND};
-
-    (void)state;
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
-        assert_false(finds_the_same_after_a_restart(kept[i], DB_RULES_UNTOLD));
-    assert_true(finds_the_same_after_a_restart(figures, DB_RULES_UNTOLD));
+        if (!finds_the_same_after_a_restart(cases[i])) fail_msg("%s", cases[i][0]);
 }
 
 static void an_explain_does_not_say_where_things_lie_in_memory(void **state)
@@ -382,7 +364,6 @@ int main(void)
         EXHAUSTIVE(cmocka_unit_test(batches_do_not_change_any_result)),
         cmocka_unit_test(an_explain_does_not_say_where_things_lie_in_memory),
         cmocka_unit_test(e5_no_plan_follows_from_what_was_asked_before),
-        cmocka_unit_test(older_entries_find_the_rows_that_they_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,6 @@ static int setup(void **state)
 
 static const char *record(struct fixture *f, const char *sql)
 {
-    f->ctx.rules = 16;
     const char *response = request(f, sql, NULL);
     const uint64_t outcome[] = {digest, row_bytes(response, f->sink.out.len),
                                 f->db->steps.used, f->db->effect.entry};

@@ -124,6 +124,12 @@ static void apply_random_request(void)
     }
 }
 
+static int hash_rows(void *db, int n, char **table, char **columns)
+{
+    (void)n, (void)columns;
+    return db_effect_table(db, table[0]);
+}
+
 static void run_seed(uint64_t seed)
 {
     print_message("DB_SEED=%" PRIu64 "\n", seed);
@@ -146,7 +152,12 @@ static void run_seed(uint64_t seed)
     for (int i = 0; i < 150; i++) apply_random_request();
     for (struct replica *r = replicas; r < replicas + REPLICAS; r++) {
         assert_int_equal(db_commit(r->f.db, NULL), ERR_OK);
-        assert_int_equal(db_effect_contents(r->f.db), SQLITE_OK);
+        assert_int_equal(db_effect_vacuumed(r->f.db), SQLITE_OK);
+        assert_int_equal(
+            sqlite3_exec(r->f.db->w->sqlite,
+                         "SELECT name FROM sqlite_schema WHERE type='table' AND rootpage",
+                         hash_rows, r->f.db, NULL),
+            SQLITE_OK);
         assert_int_equal(r->f.db->effect.entry, replicas->f.db->effect.entry);
         assert_int_equal(db_bytes(r->f.db), db_bytes(replicas->f.db));
         assert_text(query(&r->f, "PRAGMA integrity_check", NULL),

@@ -31,12 +31,11 @@ static char *long_words(bool alike)
 }
 
 /* Of a new index, as what is in it counts, too. */
-static uint64_t steps_of(const char *table, uint32_t rules, const char *text)
+static uint64_t steps_of(const char *table, const char *text)
 {
     struct fixture f;
 
     fixture_open(&f, false, false);
-    f.ctx.rules = rules;
     char *row = sqlite3_mprintf("INSERT INTO t VALUES('%s')", text);
     if (strstr(execute(&f, table, row, NULL), "error")) fail_msg("%s", fixture_text(&f));
     uint64_t steps = f.db->steps.used;
@@ -53,15 +52,11 @@ static void a1_words_of_one_hash_are_found_as_soon_as_others(void **state)
 
     (void)state;
     for (int i = 0; i < 2; i++) {
-        uint64_t one = steps_of(tables[i], DB_RULES, alike),
-                 other = steps_of(tables[i], DB_RULES, others);
+        uint64_t one = steps_of(tables[i], alike), other = steps_of(tables[i], others);
 
         if (one > other + other / 5)
             fail_msg("%s: %" PRIu64 " steps, not %" PRIu64, tables[i], one, other);
     }
-    /* In what an older version has acknowledged they count as they did. */
-    assert_true(steps_of(tables[1], DB_RULES_UNTOLD, alike) >
-                2 * steps_of(tables[1], DB_RULES_UNTOLD, others));
     free(alike);
     free(others);
 }

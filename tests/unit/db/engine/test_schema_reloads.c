@@ -78,9 +78,6 @@ static void ordinary_writes_parse_no_schema(void **state)
     execute(&f, "UPDATE t1 SET a = 2", NULL);
     for (size_t i = 0; i < sizeof WRITES / sizeof *WRITES; i++)
         if (write_parses(&f, i)) fail_msg("write %zu", i);
-    f.ctx.rules = DB_RULES_FEWER_RELOADS - 1; /* such entries are in logs */
-    for (size_t i = 0; i < sizeof WRITES / sizeof *WRITES; i++)
-        if (!write_parses(&f, i)) fail_msg("older write %zu", i);
     fixture_close(&f);
 }
 

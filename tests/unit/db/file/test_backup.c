@@ -798,27 +798,6 @@ static void vacuum_keeps_the_numbers_of_rows_in_old_files(void **state)
                     "(a, rowid:INTEGER) [7, 3] [8, 2] | (rowid:INTEGER) [2] | "
                     "(integrity_check) ['ok']");
     }
-    f.ctx.rules = DB_RULES_UNTOLD; /* an entry of an older version */
-    execute(&f, "DROP TABLE t", "VACUUM", NULL);
-    assert_text(query(&f, counts, NULL), "(rowid:INTEGER) [1]");
-    fixture_close(&f);
-}
-
-/* An entry of an older version comes to what it came to there. */
-static void an_old_vacuum_drops_what_it_dropped(void **state)
-{
-    struct fixture f;
-    (void)state;
-    fixture_open(&f, false, false);
-    make_file(
-        backup_path(&f),
-        "CREATE TABLE t(a); CREATE TABLE u(a); PRAGMA writable_schema=ON;" MADE_OTHERWISE(
-            "t", "CREATE", "create"));
-    load(&f, backup_path(&f));
-    unlink(backup_path(&f));
-    f.ctx.rules = DB_RULES_UNTOLD;
-    execute(&f, "VACUUM", NULL);
-    assert_text(query(&f, "SELECT name FROM sqlite_schema", NULL), "(name:TEXT) ['u']");
     fixture_close(&f);
 }
 
@@ -876,9 +855,7 @@ static void a_loaded_file_is_the_whole_database(bool on_disk)
 
     make_file(backup_path(&f),
               "PRAGMA journal_mode=WAL; CREATE TABLE w(a); INSERT INTO w VALUES(1),(2);");
-    f.ctx.rules = DB_RULES_LOAD_KEEPS_PROTECTION - 1;
     load(&f, backup_path(&f));
-    assert_text(query(&f, "PRAGMA foreign_keys", NULL), "(foreign_keys) [0]");
     assert_text(query(&f, "SELECT count(*) FROM w", "PRAGMA integrity_check", NULL),
                 "(count(*)) [2] | (integrity_check) ['ok']");
     assert_text(execute(&f, "INSERT INTO w VALUES(3)", NULL), "id=3 n=1");
@@ -1712,9 +1689,6 @@ static void a_view_of_many_expressions_comes_back_from_its_dump(void **state)
     for (int i = 0; i < 5; i++)
         at += sprintf(at, "%s%s", i ? "+" : "CREATE VIEW v AS SELECT ", part);
     strcpy(at, " AS n");
-    f.ctx.rules = DB_RULES_UNTOLD; /* it was refused then */
-    if (!strstr(execute(&f, sql, NULL), "too many queries")) fail();
-    f.ctx.rules = DB_RULES;
     execute(&f, sql, NULL);
     assert_text(query(&f, "SELECT n FROM v", NULL), "(n) [5]");
     assert_text(query(&f, strstr(sql, "SELECT"), NULL), "(n) [5]");
@@ -1778,7 +1752,6 @@ int main(void)
         cmocka_unit_test(an_index_that_does_not_fit_is_named),
         cmocka_unit_test(vacuum_keeps_what_is_written_in_small_letters),
         cmocka_unit_test(vacuum_keeps_the_numbers_of_rows_in_old_files),
-        cmocka_unit_test(an_old_vacuum_drops_what_it_dropped),
         cmocka_unit_test(a_dump_says_that_it_lacks_samples),
         cmocka_unit_test(a_dump_reads_a_table_without_rowid_itself),
         cmocka_unit_test(a_dump_leaves_views_as_they_are),

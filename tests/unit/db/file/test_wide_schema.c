@@ -64,17 +64,15 @@ static uint64_t steps_of_load(char *schema)
 
 static uint64_t steps_of_upgrade(char *schema)
 {
-    struct db_renew_plan plan;
     struct fixture f;
 
     fixture_open(&f, false, false);
     execute(&f, schema, NULL);
     sqlite3_free(schema);
-    f.db->indexes_version = DB_RULES_INDEXED_CORRECTIONS - 1;
+    assert_int_equal(db_commit(f.db, NULL), ERR_OK);
+    f.db->indexes_by = 0;
     vm_steps = 0;
-    assert_int_equal(db_renew_plan(f.reader, DB_RULES, 0, &plan, NULL), ERR_OK);
-    assert_true(plan.bytes > 0);
-    assert_int_equal(db_renew_for_version(f.db, DB_RULES, NULL), ERR_OK);
+    db_renew_indexes(f.db);
     uint64_t steps = vm_steps;
 
     fixture_close(&f);

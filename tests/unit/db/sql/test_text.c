@@ -181,7 +181,7 @@ static void tokens_end_where_sqlite_ends_them(void **state)
             fail_msg("tokens: %s", sql);
         sqlite3_finalize(s);
         if (form == 1) {
-            assert_true(sql_virtual(DB_RULES, sql, len, &v));
+            assert_true(sql_virtual(sql, len, &v));
             free(v.name);
             free(v.module);
             if (v.len + sql_statement(sql + v.len, len - v.len, &closing) + !!*tail !=
@@ -198,55 +198,15 @@ static void tokens_end_where_sqlite_ends_them(void **state)
     sqlite3_close(sqlite);
 }
 
-static void old_entries_take_a_parameter_apart_as_they_did(void **state)
+static void a_parameter_is_one_token(void **state)
 {
     static const char sql[] =
         "CREATE TABLE t(a CHECK(0 AND $v(')), b AS (a), c DEFAULT ';')";
-    const uint32_t old = DB_RULES_UNTOLD;
     const char *closing;
 
     (void)state;
     assert_int_equal(sql_statement(sql, strlen(sql), &closing), strlen(sql));
-    assert_int_equal(sql_statement_by(old, sql, strlen(sql), &closing), strlen(sql) - 3);
-    assert_int_equal(sql_computing(DB_RULES, sql, strlen(sql)), 6);
-    assert_int_equal(sql_computing(old, sql, strlen(sql)), 0);
-}
-
-/* WITH c0 AS ..., each of the others naming the one before so often. */
-static unsigned queries(unsigned n, unsigned times, bool backwards, const char *name)
-{
-    static char sql[200000];
-    size_t at = (size_t)sprintf(sql, "INSERT INTO t WITH \"%s0\"(x) AS (SELECT 1)", name);
-
-    for (unsigned k = 1; k <= n; k++) {
-        unsigned i = backwards ? n + 1 - k : k;
-
-        at += (size_t)sprintf(sql + at, ", %s%u(x) AS MATERIALIZED (SELECT a.x FROM",
-                              name, i);
-        for (unsigned j = 0; j < times; j++)
-            at += (size_t)sprintf(sql + at, "%s %s%u a%u", j ? "," : "", name, i - 1, j);
-        at += (size_t)sprintf(sql + at, " WHERE x > (1))");
-    }
-    at += (size_t)sprintf(sql + at, " SELECT x FROM %s%u", name, n);
-    return sql_queries(sql, at);
-}
-
-static void table_expressions_that_name_each_other_are_counted(void **state)
-{
-    static const char plain[] =
-        "WITH total AS (SELECT total, total AS t FROM a), b AS (SELECT total, max(total, "
-        "total) FROM total WHERE total IN (total, total)) SELECT total, b.total FROM b, "
-        "total";
-
-    (void)state;
-    assert_int_equal(sql_queries("SELECT 1", 8), 1);
-    assert_true(queries(100, 1, false, "c") <= 102);
-    assert_int_equal(queries(17, 2, false, "c"), DB_QUERIES_MOST + 1);
-    assert_int_equal(queries(17, 2, true, "with"), DB_QUERIES_MOST + 1);
-    assert_int_equal(queries(4, 30, false, "c"), DB_QUERIES_MOST + 1);
-    assert_int_equal(queries(1100, 1, false, "c"), DB_QUERIES_MOST + 1);
-    assert_true(queries(5, 3, true, "c") < 500);
-    assert_true(sql_queries(plain, sizeof plain - 1) < 10);
+    assert_int_equal(sql_computing(sql, strlen(sql)), 6);
 }
 
 static void what_a_nul_hides_is_found(void **state)
@@ -307,8 +267,7 @@ int main(void)
         cmocka_unit_test(white_space_and_words_are_those_of_sqlite),
         cmocka_unit_test(the_first_statement_ends_where_sqlite_ends_it),
         cmocka_unit_test(tokens_end_where_sqlite_ends_them),
-        cmocka_unit_test(old_entries_take_a_parameter_apart_as_they_did),
-        cmocka_unit_test(table_expressions_that_name_each_other_are_counted),
+        cmocka_unit_test(a_parameter_is_one_token),
         cmocka_unit_test(what_a_nul_hides_is_found),
         cmocka_unit_test(a_text_of_windows_gets_the_line_breaks_it_was_made_from),
     };

@@ -39,6 +39,7 @@ static int setup(void **state)
     if (db_open(&f->db, &o, &why)) fail_msg("%s", why.text);
     assert_int_equal(applier_new(&f->applier, f->db, ".", NULL, &why), ERR_OK);
     f->term = 1;
+    f->rules = DB_RULES;
     f->time_ns = 1000 * MINUTE_NS;
     *state = f;
     return 0;
@@ -93,50 +94,42 @@ static enum err chunk(struct fixture *f, uint64_t offset, const char *text)
     return c.base.why.code;
 }
 
-static void chunked_sql_is_applied_only_from_its_version_on(void **state)
+static void chunked_sql_is_applied(void **state)
 {
     static char sql[] = "CREATE TABLE t(a)";
     struct fixture *f = *state;
     Rqlite__ScriptRequest options = RQLITE__SCRIPT_REQUEST__INIT;
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
+    struct request_execute c = {0};
 
     m.data = (ProtobufCBinaryData){strlen(sql), (uint8_t *)sql};
     m.last = true;
     m.script = &options;
     m.script_size = m.data.len;
     m.crc32c = crc32c(0, sql, m.data.len);
-    for (unsigned known = 0; known <= 1; known++) {
-        struct request_execute c = {0};
-        struct why why = {0};
-
-        f->rules = DB_RULES_CHUNKED_SCRIPTS - 1 + known;
-        assert_int_equal(
-            apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
-            ERR_OK);
-        assert_int_equal(c.base.why.code, known ? ERR_OK : ERR_INVALID);
-        assert_int_equal(dbconn_int(f->db->w, "SELECT count(*) FROM sqlite_schema"),
-                         known);
-    }
+    assert_int_equal(
+        apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, NULL), ERR_OK);
+    assert_int_equal(c.base.why.code, ERR_OK);
+    assert_int_equal(dbconn_int(f->db->w, "SELECT count(*) FROM sqlite_schema"), 1);
 }
 
 /* The file is no database, so a load that passes the check fails its checksum. */
-static void a_load_requires_an_empty_database_only_from_its_version_on(void **state)
+static void a_load_may_require_an_empty_database(void **state)
 {
     struct fixture *f = *state;
     Rqlite__LoadChunk m = RQLITE__LOAD_CHUNK__INIT;
 
     m.last = m.if_empty = true;
     m.size = 1;
-    assert_int_equal(dbconn_exec(f->db->w, "CREATE TABLE t(a)"), SQLITE_OK);
-    for (unsigned known = 0; known <= 1; known++) {
+    for (int has_table = 0; has_table <= 1; has_table++) {
         struct request_execute c = {0};
-        struct why why = {0};
 
-        f->rules = DB_RULES_LOAD_IF_EMPTY - 1 + known;
+        if (has_table)
+            assert_int_equal(dbconn_exec(f->db->w, "CREATE TABLE t(a)"), SQLITE_OK);
         assert_int_equal(
-            apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
+            apply(f, COMMAND_LOAD, pb_pack(&m.base, REQUEST_SPARE), &c.base, NULL),
             ERR_OK);
-        assert_int_equal(c.base.why.code, known ? ERR_CONFLICT : ERR_INVALID);
+        assert_int_equal(c.base.why.code, has_table ? ERR_CONFLICT : ERR_INVALID);
     }
 }
 
@@ -253,7 +246,6 @@ static void e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it(void **sta
 {
     struct fixture *f = *state;
 
-    f->rules = DB_RULES;
     f->keys = DB_KEYS_OFF;
     write_sql(f, "CREATE TABLE p(i INTEGER PRIMARY KEY)");
     write_sql(f, "CREATE TABLE c(i INTEGER PRIMARY KEY, p REFERENCES p, latest)");
@@ -268,9 +260,8 @@ static void e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it(void **sta
 }
 
 /* The second part brings the time back from a jump that came after the first. */
-static enum err go_on_after_a_jump(struct fixture *f, uint32_t rules, bool snapshot)
+static enum err go_on_after_a_jump(struct fixture *f, bool snapshot)
 {
-    f->rules = rules;
     assert_int_equal(chunk(f, 0, "SQLite "), ERR_OK);
     f->time_ns += 60 * MINUTE_NS;
     write_something(f);
@@ -283,10 +274,8 @@ static void a6_a_load_that_was_given_up_does_not_come_back_with_the_time(void **
 {
     struct fixture *f = *state;
 
-    assert_int_equal(go_on_after_a_jump(f, DB_RULES, true), ERR_INVALID);
-    assert_int_equal(go_on_after_a_jump(f, DB_RULES, false), ERR_INVALID);
-    assert_int_equal(go_on_after_a_jump(f, DB_RULES_UNTOLD, false), ERR_INVALID);
-    assert_int_equal(go_on_after_a_jump(f, 0, false), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, true), ERR_INVALID);
+    assert_int_equal(go_on_after_a_jump(f, false), ERR_INVALID);
 }
 
 /* Else nodes would differ by when they took a snapshot. */
@@ -314,20 +303,6 @@ static void a_new_leaders_first_entry_ends_half_a_load(void **state)
 }
 
 /* It would come to other data than for those who know them; a snapshot helps (heal.h). */
-/* What was applied by older rules went by the indexes as they were. */
-static void indexes_are_made_anew_where_all_nodes_know_of_it(void **state)
-{
-    struct fixture *f = *state;
-
-    f->db->extensions_id = 7;
-    f->db->indexes_with = DB_EXTENSIONS_UNTOLD; /* the snapshot of an older version */
-    f->rules = DB_RULES_UNTOLD;
-    write_something(f);
-    assert_true(f->db->indexes_with == DB_EXTENSIONS_UNTOLD);
-    f->rules = DB_RULES_V16;
-    write_something(f);
-    assert_int_equal(f->db->indexes_with, 7);
-}
 
 static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
 {
@@ -336,7 +311,6 @@ static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
     struct request_execute c = {0};
     struct why why = {0};
 
-    f->rules = DB_RULES;
     write_something(f);
     f->rules = DB_RULES + 1;
     assert_int_equal(
@@ -351,7 +325,7 @@ static void an_entry_that_follows_newer_rules_is_not_applied(void **state)
     assert_int_equal(applier_failed_at(f->applier, &sure), failed);
 }
 
-static void an_entry_of_an_unreleased_version_is_not_applied(void **state)
+static void an_entry_of_an_earlier_version_is_not_applied(void **state)
 {
     struct fixture *f = *state;
     Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
@@ -359,45 +333,12 @@ static void an_entry_of_an_unreleased_version_is_not_applied(void **state)
     struct why why = {0};
 
     write_something(f);
-    f->rules = 15;
+    f->rules = DB_RULES_OLDEST_WRITE - 1;
     assert_int_equal(
         apply(f, COMMAND_EXECUTE, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why),
         ERR_UNSUPPORTED);
-    assert_non_null(strstr(why.text, "version 15 of a development build"));
+    assert_non_null(strstr(why.text, "which only an earlier rqlited can apply"));
     assert_true(applier_index(f->applier) == f->index - 1);
-}
-
-/* By older rules the row of that DELETE stays away, unless a later entry loses the batch. */
-static void entries_that_are_to_be_alone_lose_no_batch(void **state)
-{
-    static const char *const texts[] = {
-        "PRAGMA foreign_keys=ON; CREATE TABLE p(id REAL PRIMARY KEY);"
-        "CREATE TABLE c(p TEXT REFERENCES p ON DELETE CASCADE);"
-        "INSERT INTO p VALUES(1),(2); INSERT INTO c VALUES(1)",
-        "DELETE FROM p WHERE id = 1", "INSERT INTO p VALUES(1)",
-        "INSERT OR ROLLBACK INTO p VALUES(2)"};
-    enum { N = sizeof texts / sizeof *texts };
-    struct fixture *f = *state;
-    struct apply_job *j = apply_job_new(N);
-    struct why why = {0};
-
-    assert_non_null(j);
-    for (j->n = 0; j->n < N; j->n++) {
-        Rqlite__Statement s = RQLITE__STATEMENT__INIT, *all = &s;
-        Rqlite__ExecuteRequest m = RQLITE__EXECUTE_REQUEST__INIT;
-        struct blob *payload;
-
-        s.sql = (char *)(uintptr_t)texts[j->n];
-        m.statements = &all;
-        m.n_statements = 1;
-        payload = pb_pack(&m.base, REQUEST_SPARE);
-        command_seal(payload, &(struct db_context){.rules = DB_RULES_UNTOLD});
-        j->items[j->n] =
-            (struct apply_item){.entry = {j->n + 1, 1, COMMAND_EXECUTE, payload}};
-    }
-    applier_alone_to(f->applier, N);
-    if (applier_run(f->applier, &j->mail, &why)) fail_msg("%s", why.text);
-    assert_int_equal(applier_index(f->applier), N);
 }
 
 /* --- what is replicated beside the database --------------------------------------- */
@@ -426,7 +367,7 @@ static void state_beside_the_database_goes_through_a_snapshot(void **state)
     struct blob *extra;
 
     assert_int_equal(remember_new(&table), ERR_OK);
-    assert_int_equal(remember_put(table, "key", 3, &answer, true), ERR_OK);
+    assert_int_equal(remember_put(table, "key", 3, &answer), ERR_OK);
     assert_int_equal(remember_encode(table, 7, &extra), ERR_OK);
     remember_free(table);
     write_something(f);
@@ -502,7 +443,6 @@ static enum err commit(struct fixture *f, Rqlite__TransactionEntry m, const char
     struct why why = {0};
 
     m.once_key = (ProtobufCBinaryData){strlen(key), (uint8_t *)(uintptr_t)key};
-    f->rules = DB_RULES;
     enum err e =
         apply(f, COMMAND_TRANSACTION, pb_pack(&m.base, REQUEST_SPARE), &c.base, &why);
     *verdict = c.verdict;
@@ -546,11 +486,9 @@ static void pass_hours(struct fixture *f, int hours)
 }
 
 /* It goes ahead in steps, and comes back at once. */
-static enum db_verdict verdict_after_swings(struct fixture *f, const char *key,
-                                            uint32_t rules)
+static enum db_verdict verdict_after_swings(struct fixture *f, const char *key)
 {
     assert_int_equal(verdict_of(f, key, false, f->index), VERDICT_COMMITTED);
-    f->rules = rules;
     for (int i = 0; i < 30; i++) {
         pass_hours(f, 3);
         f->time_ns -= 180 * MINUTE_NS;
@@ -563,7 +501,7 @@ static void a6_a_clock_that_swings_makes_no_key_old(void **state)
 {
     struct fixture *f = *state;
 
-    assert_int_equal(verdict_after_swings(f, "\xff-1-\xff", DB_RULES), VERDICT_COMMITTED);
+    assert_int_equal(verdict_after_swings(f, "\xff-1-\xff"), VERDICT_COMMITTED);
     /* And the other way round. */
     f->time_ns += 100 * 60 * MINUTE_NS;
     assert_int_equal(verdict_of(f, "\xff-2-\xff", false, f->index), VERDICT_COMMITTED);
@@ -571,8 +509,6 @@ static void a6_a_clock_that_swings_makes_no_key_old(void **state)
     write_something(f);
     pass_hours(f, 100);
     assert_int_equal(verdict_of(f, "\xff-2-\xff", true, 0), VERDICT_COMMITTED);
-    assert_int_equal(verdict_after_swings(f, "\xff-3-\xff", DB_RULES_UNTOLD),
-                     VERDICT_UNKNOWN);
 }
 
 static void a6_nothing_is_kept_for_years_after_a_jump_back(void **state)
@@ -597,11 +533,9 @@ static void a6_nothing_is_kept_for_years_after_a_jump_back(void **state)
 static void a_transaction_with_a_step_too_many_is_not_applied(void **state)
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
-    Rqlite__Step step = RQLITE__STEP__INIT, *steps = &step;
     enum db_verdict verdict;
 
-    m.steps = &steps;
-    m.n_steps = 1;
+    m.templates = 1;
     assert_int_equal(commit(*state, m, "key", &verdict), ERR_CORRUPT);
 }
 
@@ -627,15 +561,11 @@ int main(void)
             a_restored_snapshot_shows_its_index_and_hash_together, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leaders_first_entry_ends_half_a_load, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(indexes_are_made_anew_where_all_nodes_know_of_it,
-                                        setup, teardown),
         cmocka_unit_test_setup_teardown(
             e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it, setup, teardown),
-        cmocka_unit_test_setup_teardown(entries_that_are_to_be_alone_lose_no_batch, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(an_entry_that_follows_newer_rules_is_not_applied,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(an_entry_of_an_unreleased_version_is_not_applied,
+        cmocka_unit_test_setup_teardown(an_entry_of_an_earlier_version_is_not_applied,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
             a_transaction_is_lost_for_good_and_only_if_that_is_sure, setup, teardown),
@@ -645,10 +575,9 @@ int main(void)
             an_entry_is_abandoned_if_its_client_left_or_cancelled, setup, teardown),
         cmocka_unit_test_setup_teardown(the_responded_index_rises_only_after_the_response,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(
-            a_load_requires_an_empty_database_only_from_its_version_on, setup, teardown),
-        cmocka_unit_test_setup_teardown(chunked_sql_is_applied_only_from_its_version_on,
-                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(a_load_may_require_an_empty_database, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(chunked_sql_is_applied, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

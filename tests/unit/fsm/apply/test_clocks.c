@@ -146,16 +146,14 @@ static void who_has_no_vote_has_no_say(void **state)
 
 /* --- the log's half --------------------------------------------------------------- */
 
-enum { RULES = 16, OLD_RULES = 3 }; /* since 16 a jump back takes back what was counted */
-
 static void a6_time_comes_back_from_a_jump(void **state)
 {
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    clocks_log_time_next(&t, TRUTH + YEARS, RULES);
+    clocks_log_time_next(&t, TRUTH + YEARS);
     assert_true(t.now_ns == TRUTH + YEARS);
-    clocks_log_time_next(&t, TRUTH + 1, RULES);
+    clocks_log_time_next(&t, TRUTH + 1);
     assert_true(t.now_ns == TRUTH + 1);
 }
 
@@ -164,31 +162,27 @@ static void a6_nothing_ages_by_a_jump(void **state)
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    clocks_log_time_next(&t, TRUTH + 3 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + 3 * S);
     assert_true(t.age_ns == 5 + 3 * S);
-    clocks_log_time_next(&t, TRUTH + YEARS, RULES);
-    clocks_log_time_next(&t, TRUTH + 4 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + YEARS);
+    clocks_log_time_next(&t, TRUTH + 4 * S);
     uint64_t back_ns = t.age_ns;
-    clocks_log_time_next(&t, TRUTH + 5 * S, RULES);
+    clocks_log_time_next(&t, TRUTH + 5 * S);
     assert_true(clocks_log_time_since(t.age_ns, 5) <= 5 * (int64_t)S);
     assert_true(t.age_ns == back_ns + S);
 }
 
 static void a6_a_clock_that_swings_makes_nothing_old(void **state)
 {
-    struct log_time t = {.now_ns = TRUTH, .age_ns = 5}, old = t;
+    struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
     for (uint64_t i = 1; i <= 100; i++) {
-        clocks_log_time_next(&t, TRUTH + 7200 * S + i * S, RULES);
-        clocks_log_time_next(&t, TRUTH + i * S, RULES);
-        clocks_log_time_next(&old, TRUTH + 7200 * S, OLD_RULES);
-        clocks_log_time_next(&old, TRUTH, OLD_RULES);
+        clocks_log_time_next(&t, TRUTH + 7200 * S + i * S);
+        clocks_log_time_next(&t, TRUTH + i * S);
     }
     assert_true(clocks_log_time_since(t.age_ns, 5) <= 100 * (int64_t)S);
-    assert_true(old.age_ns == 5 + 100 * 3600 * S); /* what such entries came to before */
-    for (uint64_t i = 1; i <= 3; i++)
-        clocks_log_time_next(&t, TRUTH - i * 7200 * S, RULES);
+    for (uint64_t i = 1; i <= 3; i++) clocks_log_time_next(&t, TRUTH - i * 7200 * S);
     assert_true(clocks_log_time_since(t.age_ns, 5) < 0);
 }
 
@@ -197,9 +191,9 @@ static void a_clock_that_is_a_little_behind_holds_time(void **state)
     struct log_time t = {.now_ns = TRUTH, .age_ns = 5};
 
     (void)state;
-    clocks_log_time_next(&t, TRUTH - 3 * S, RULES);
+    clocks_log_time_next(&t, TRUTH - 3 * S);
     assert_true(t.now_ns == TRUTH);
-    clocks_log_time_next(&t, TRUTH + 1, RULES);
+    clocks_log_time_next(&t, TRUTH + 1);
     assert_true(t.now_ns == TRUTH + 1);
     assert_true(t.age_ns == 6);
 }

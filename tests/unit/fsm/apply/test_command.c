@@ -65,10 +65,6 @@ static void the_last_seal_decides_the_key_and_the_zone(void **state)
     assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, again, NULL), ERR_OK);
     assert_true(c.random_key.bytes[0] == 2 && c.zone.len == 0);
 
-    again->len = with_table->len;
-    command_seal(again, &(struct db_context){.rules = DB_RULES_KEYED_RANDOM - 1});
-    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, again, NULL), ERR_OK);
-    assert_true(!keystream_is_key(c.random_key) && c.zone.len == 0);
     arena_fini(&a);
     blob_unref(again);
     blob_unref(with_table);
@@ -113,23 +109,6 @@ static void context_appended_to_a_packed_request_is_decoded_with_it(void **state
     assert_int_equal(s[0].params[1].value.u.s.n, 3);
     assert_memory_equal(s[0].params[1].value.u.s.p, "a\0b", 3);
     assert_int_equal(s[0].params[2].value.type, DB_NULL);
-    arena_fini(&a);
-    blob_unref(b);
-}
-
-/* Nodes of those versions pass over it, whoever has put it there. */
-static void e7_an_entry_of_older_rules_tells_nothing_of_foreign_keys(void **state)
-{
-    struct blob *b = packed();
-    struct arena a;
-    struct command c;
-
-    (void)state;
-    command_seal(b, &(struct db_context){
-                        .time_ns = 1, .rules = DB_RULES_UNTOLD, .keys = DB_KEYS_ON});
-    arena_init(&a, 0);
-    assert_int_equal(command_decode(&c, &a, COMMAND_EXECUTE, b, NULL), ERR_OK);
-    assert_int_equal(c.keys, DB_KEYS_UNTOLD);
     arena_fini(&a);
     blob_unref(b);
 }
@@ -336,7 +315,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_last_seal_decides_the_key_and_the_zone),
         cmocka_unit_test(context_appended_to_a_packed_request_is_decoded_with_it),
-        cmocka_unit_test(e7_an_entry_of_older_rules_tells_nothing_of_foreign_keys),
         cmocka_unit_test(
             a_payload_cut_short_is_corrupt_or_a_smaller_message_but_never_more),
         cmocka_unit_test(statements_are_read_as_protobuf_c_reads_them),

@@ -27,20 +27,20 @@ static int teardown(void **state)
     return 0;
 }
 
-static void put_by(struct remember *r, bool fair, const char *key, size_t key_len,
-                   uint64_t age_ns, const void *answer, size_t len)
+static void put_by(struct remember *r, const char *key, size_t key_len, uint64_t age_ns,
+                   const void *answer, size_t len)
 {
     struct remembered m = {.index = age_ns + 1, .age_ns = age_ns, .len = len};
 
     m.answer = answer;
     memset(m.print, (int)key[0], sizeof m.print);
-    assert_int_equal(remember_put(r, key, key_len, &m, fair), ERR_OK);
+    assert_int_equal(remember_put(r, key, key_len, &m), ERR_OK);
 }
 
 static void put(struct remember *r, const char *key, uint64_t age_ns, const void *answer,
                 size_t len)
 {
-    put_by(r, true, key, strlen(key), age_ns, answer, len);
+    put_by(r, key, strlen(key), age_ns, answer, len);
 }
 
 static size_t key_of(char key[64], const char *user, int number)
@@ -106,31 +106,6 @@ static void a_large_answer_is_only_noted(void **state)
     free(large);
 }
 
-/* What entries of older versions come to on every node. */
-static void the_oldest_make_room_by_the_old_rules(void **state)
-{
-    struct remember *r = *state;
-    uint8_t *large = calloc(1, REMEMBER_ANSWER_MAX);
-    struct remembered m;
-    char key[32];
-
-    for (int i = 0; i < 300; i++) {
-        snprintf(key, sizeof key, "%d", i);
-        put_by(r, false, key, strlen(key), (uint64_t)i, large, REMEMBER_ANSWER_MAX);
-    }
-    assert_true(remember_count(r) * REMEMBER_ANSWER_MAX <= REMEMBER_BYTES_MAX);
-    assert_false(find(r, "0", 300, &m));
-    assert_true(find(r, "299", 300, &m));
-    free(large);
-    for (int i = 0; i < REMEMBER_MAX + 5; i++) {
-        snprintf(key, sizeof key, "k%d", i);
-        put_by(r, false, key, strlen(key), 300, "x", 1);
-    }
-    assert_int_equal(remember_count(r), REMEMBER_MAX);
-    assert_false(find(r, "k4", 300, &m));
-    assert_true(find(r, "k5", 300, &m));
-}
-
 static void old_answers_make_room_and_their_keys_stay(void **state)
 {
     struct remember *r = *state;
@@ -140,10 +115,10 @@ static void old_answers_make_room_and_their_keys_stay(void **state)
     size_t len;
 
     len = key_of(key, "bob", 1);
-    put_by(r, true, key, len, 0, "paid", 4);
+    put_by(r, key, len, 0, "paid", 4);
     for (int i = 0; i < 600; i++) {
         len = key_of(key, "eve", i);
-        put_by(r, true, key, len, (uint64_t)i + 1, large, REMEMBER_ANSWER_MAX);
+        put_by(r, key, len, (uint64_t)i + 1, large, REMEMBER_ANSWER_MAX);
     }
     assert_int_equal(remember_count(r), 601);
     len = key_of(key, "eve", 0);
@@ -167,14 +142,14 @@ static void who_has_the_most_keys_gives_up_his_own(void **state)
     char key[64];
     size_t len;
 
-    put_by(r, true, of_a_queue, sizeof of_a_queue, 0, "x", 1);
+    put_by(r, of_a_queue, sizeof of_a_queue, 0, "x", 1);
     for (int i = 0; i < 10; i++) {
         len = key_of(key, "bob", i);
-        put_by(r, true, key, len, (uint64_t)i + 1, "x", 1);
+        put_by(r, key, len, (uint64_t)i + 1, "x", 1);
     }
     for (int i = 0; i < REMEMBER_MAX; i++) {
         len = key_of(key, i % 2 ? "eve" : "", i); /* and those who have no name */
-        put_by(r, true, key, len, (uint64_t)i + 11, "x", 1);
+        put_by(r, key, len, (uint64_t)i + 11, "x", 1);
     }
     assert_int_equal(remember_count(r), REMEMBER_MAX);
     assert_true(remember_find(r, of_a_queue, sizeof of_a_queue, 1, &m));
@@ -203,14 +178,13 @@ static void a_full_table_from_bytes_forgets_the_same(void **state)
     assert_int_equal(remember_new(&other), ERR_OK);
     for (int i = 0; i < 3000; i++) {
         len = key_of(key, users[i % 3], i);
-        put_by(r, true, key, len, (uint64_t)i, answer, 20000 + (size_t)(i % 7) * 100);
+        put_by(r, key, len, (uint64_t)i, answer, 20000 + (size_t)(i % 7) * 100);
         if (i == 1500) {
             assert_int_equal(remember_encode(r, 0, &b), ERR_OK);
             assert_int_equal(remember_decode(other, b, 0, NULL), ERR_OK);
             blob_unref(b);
         } else if (i > 1500) {
-            put_by(other, true, key, len, (uint64_t)i, answer,
-                   20000 + (size_t)(i % 7) * 100);
+            put_by(other, key, len, (uint64_t)i, answer, 20000 + (size_t)(i % 7) * 100);
         }
     }
     assert_int_equal(remember_encode(r, 0, &b), ERR_OK);
@@ -373,8 +347,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_answer_is_forgotten_after_its_lifetime, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_large_answer_is_only_noted, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_oldest_make_room_by_the_old_rules, setup,
-                                        teardown),
         cmocka_unit_test_setup_teardown(old_answers_make_room_and_their_keys_stay, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(who_has_the_most_keys_gives_up_his_own, setup,

@@ -12,6 +12,7 @@
 #include "core/base/conn_settings.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/private.h"
+#include "core/db/engine/step_list.h"
 #include "tests/lib/unit_tiers.h"
 
 enum { LEADER, BATCHES, ALONE, NODES, OPEN = 4, STEPS = 6, MAX_STEPS = 400000 };
@@ -155,14 +156,20 @@ static void step(struct fixture *f, struct open *t)
 
 static void commit(struct fixture *f, struct open *t, bool with_more, bool as_if_changed)
 {
-    const struct db_told told = {
-        .steps = t->steps, .n = t->n, .base = as_if_changed ? 0 : private_base(t->db)};
+    struct step_list list = {0};
+
+    for (size_t i = 0; i < t->n; i++) step_list_add(&list, i, &t->stmts[i], &t->steps[i]);
+    const struct db_told told = {.n = t->n,
+                                 .packed = list.bytes.data,
+                                 .packed_len = list.bytes.len,
+                                 .base = as_if_changed ? 0 : private_base(t->db)};
 
     t->stmts[t->n] = any(f);
     apply(f, &(struct db_request){.stmts = t->stmts,
                                   .n = t->n + with_more,
                                   .transaction = true,
                                   .told = &told});
+    buf_fini(&list.bytes);
     end(t);
 }
 

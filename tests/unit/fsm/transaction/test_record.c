@@ -59,20 +59,6 @@ static void test_a_record_holds_every_field_of_a_statement(void **state)
     arena_fini(&arena);
 }
 
-static void test_a_record_holds_the_step(void **state)
-{
-    const int64_t ids[] = {-1, INT64_MAX};
-    const struct db_step in = {.digest = 5, .used = 300, .ids = ids, .n_ids = 2};
-    struct arena arena = {0};
-    const Rqlite__Step *s =
-        recorded(&(struct db_stmt){.sql = " ", .sql_len = 1}, &in, &arena)->steps[0];
-
-    (void)state;
-    assert_true(s->digest == 5 && s->used == 300 && s->n_ids == 2);
-    assert_memory_equal(s->ids, ids, sizeof ids);
-    arena_fini(&arena);
-}
-
 static const int64_t IDS[] = {INT64_MIN, INT64_MAX, 7};
 static const struct db_param PARAMS[] = {{"", {DB_INTEGER, {.i = -2}}},
                                          {"", {DB_REAL, {.r = 2}}},
@@ -87,12 +73,12 @@ static struct db_step step_at(size_t i)
 }
 
 /* Alternates between two statements. */
-static struct blob *entry_of(uint32_t recorded_with, uint32_t sealed_with)
+static struct blob *entry_of(void)
 {
     const Rqlite__QueryRequest q = RQLITE__QUERY_REQUEST__INIT;
     struct record record = {0};
 
-    record_begin(&record, &q, recorded_with);
+    record_begin(&record, &q);
     for (size_t i = 0; i < STEPS; i++) {
         const struct db_stmt s = {i % 2 ? "B" : "A", 1, PARAMS + i, 2, false, {0, 3}};
         const struct db_step step = step_at(i);
@@ -101,7 +87,7 @@ static struct blob *entry_of(uint32_t recorded_with, uint32_t sealed_with)
     }
     struct blob *entry = record_entry(&record, 0, &(struct order){0}, &q, NULL);
 
-    command_seal(entry, &(struct db_context){.rules = sealed_with});
+    command_seal(entry, &(struct db_context){.rules = DB_RULES});
     record_clear(&record);
     return entry;
 }
@@ -129,44 +115,37 @@ static void assert_step(const struct step_cursor *c, size_t i)
     }
 }
 
-static void test_both_formats_give_the_same_steps(void **state)
+static void test_an_entry_gives_back_its_steps(void **state)
 {
+    const struct raft_entry e = {.type = COMMAND_TRANSACTION, .payload = entry_of()};
+    struct arena arena = {0};
+    struct buf text = {0};
+    struct command cmd;
+
     (void)state;
-    for (uint32_t packs = 0; packs < 2; packs++) {
-        const struct raft_entry e = {
-            .type = COMMAND_TRANSACTION,
-            .payload = entry_of(DB_RULES_REPEATED_STEPS - 1 + packs, DB_RULES)};
-        struct arena arena = {0};
-        struct buf text = {0};
-        struct command cmd;
+    assert_int_equal(command_decode(&cmd, &arena, e.type, e.payload, NULL), ERR_OK);
+    assert_int_equal(cmd.statements.n, 2);
+    struct step_cursor c = {.told = &cmd.told, .stmts = cmd.statements.stmts};
 
-        assert_int_equal(command_decode(&cmd, &arena, e.type, e.payload, NULL), ERR_OK);
-        assert_int_equal(cmd.statements.n, packs ? 2 : STEPS);
-        struct step_cursor c = {.told = &cmd.told, .stmts = cmd.statements.stmts};
-
-        while (step_list_next(&c)) assert_step(&c, c.n_read - 1);
-        assert_true(c.n_read == STEPS && !c.error);
-        command_describe(&text, &arena, &e, 3);
-        buf_append_u8(&text, 0);
-        assert_string_equal((char *)text.data,
-                            "a transaction of 4 statements, at number 4: B");
-        step_list_close(&c);
-        buf_fini(&text);
-        arena_fini(&arena);
-        blob_unref(e.payload);
-    }
+    while (step_list_next(&c)) assert_step(&c, c.n_read - 1);
+    assert_true(c.n_read == STEPS && !c.error);
+    command_describe(&text, &arena, &e, 3);
+    buf_append_u8(&text, 0);
+    assert_string_equal((char *)text.data,
+                        "a transaction of 4 statements, at number 4: B");
+    step_list_close(&c);
+    buf_fini(&text);
+    arena_fini(&arena);
+    blob_unref(e.payload);
 }
 
 static void test_malformed_packed_steps_are_rejected(void **state)
 {
-    struct blob *entry = entry_of(DB_RULES, DB_RULES);
-    struct blob *early = entry_of(DB_RULES, DB_RULES_REPEATED_STEPS - 1);
+    struct blob *entry = entry_of();
     struct arena arena = {0};
     struct command cmd;
 
     (void)state;
-    assert_int_equal(command_decode(&cmd, &arena, COMMAND_TRANSACTION, early, NULL),
-                     ERR_CORRUPT);
     assert_int_equal(command_decode(&cmd, &arena, COMMAND_TRANSACTION, entry, NULL),
                      ERR_OK);
     for (size_t len = 0; len <= cmd.told.packed_len + 1; len++) {
@@ -181,7 +160,6 @@ static void test_malformed_packed_steps_are_rejected(void **state)
     }
     arena_fini(&arena);
     blob_unref(entry);
-    blob_unref(early);
 }
 
 static void test_the_packed_format_is_frozen(void **state)
@@ -251,8 +229,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_record_holds_every_field_of_a_statement),
-        cmocka_unit_test(test_a_record_holds_the_step),
-        cmocka_unit_test(test_both_formats_give_the_same_steps),
+        cmocka_unit_test(test_an_entry_gives_back_its_steps),
         cmocka_unit_test(test_malformed_packed_steps_are_rejected),
         cmocka_unit_test(test_the_packed_format_is_frozen),
         cmocka_unit_test(test_a_random_key_is_recorded_only_when_it_changes),

@@ -337,12 +337,6 @@ bool router_expects_leader(struct router *router, struct why *why)
     return router_has_leader(router, why);
 }
 
-bool router_has_older_nodes(struct router *router, uint32_t rules)
-{
-    (void)router, (void)rules;
-    return false;
-}
-
 uint64_t router_commit_index(struct router *router)
 {
     (void)router;

@@ -29,12 +29,6 @@ uint64_t router_commit_index(struct router *router)
     return 0;
 }
 
-bool router_has_older_nodes(struct router *router, uint32_t rules)
-{
-    (void)router, (void)rules;
-    return false;
-}
-
 struct lineage router_lineage(struct router *router)
 {
     (void)router;

@@ -740,7 +740,7 @@ static void the_status_joins_both_halves(void **state)
     expect(200, JSON,
            "{\"auth\":\"disabled\",\"bind_addr\":\"127.0.0.1:0\",\"cluster\":{\"local_"
            "node_addr\":\"h:4002\",\"timeout\":"
-           "\"30s\"},\"idempotency_keys\":true,\"nofk\":true,\"queue\":{\"_default\":{"
+           "\"30s\"},\"queue\":{\"_default\":{"
            "\"batch_size\":"
            "128,\"max_size\":1024,"
            "\"sequence_number\":0,\"timeout\":"
