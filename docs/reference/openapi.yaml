@@ -1050,7 +1050,7 @@ components:
       content:
         text/plain: {}
     Unsupported:
-      description: Disabled, or a member is too old.
+      description: Disabled.
       content:
         text/plain: {}
     Unavailable:
