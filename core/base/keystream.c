@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "core/base/bytes.h"
+#include "core/base/rand.h"
 
 enum { WORD_SEED = 4, WORD_COUNTER = 8 };
 
@@ -17,19 +18,9 @@ struct keystream_key keystream_new_key(void)
     return key;
 }
 
-bool keystream_is_key(struct keystream_key key)
-{
-    return (get_le64(key.bytes) | get_le64(key.bytes + 8)) != 0;
-}
-
 void keystream_init(struct keystream *s, struct keystream_key key, uint64_t seed)
 {
-    s->has_key = keystream_is_key(key);
     s->left = 0;
-    if (!s->has_key) {
-        rand_init(&s->rand, seed);
-        return;
-    }
     memset(s->input, 0, sizeof s->input);
     for (size_t i = 0; i < WORD_SEED; i++) s->input[i] = get_le32(key.bytes + 4 * i);
     s->input[WORD_SEED] = (uint32_t)seed;
@@ -38,10 +29,6 @@ void keystream_init(struct keystream *s, struct keystream_key key, uint64_t seed
 
 void keystream_fill(struct keystream *s, void *out, size_t len)
 {
-    if (!s->has_key) {
-        rand_fill(&s->rand, out, len);
-        return;
-    }
     for (uint8_t *to = out; len > 0;) {
         if (s->left == 0) {
             chacha20_block(s->block, s->input);

@@ -2430,8 +2430,7 @@ type Chunk struct {
 	Data  []byte                 `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	// In any chunk of a Load of a SQLite file: replace nothing. The call fails
 	// with FAILED_PRECONDITION if the database has a table or view when the load
-	// takes effect, and with UNAVAILABLE while another member runs v1.7.0. A node
-	// of that release ignores this field.
+	// takes effect.
 	IfEmpty       bool `protobuf:"varint,2,opt,name=if_empty,json=ifEmpty,proto3" json:"if_empty,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

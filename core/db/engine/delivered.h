@@ -2,8 +2,8 @@
 /*
  * delivered: up to which entry an endpoint has taken the changes [cdc#delivery].
  *
- * It comes by the log and stays in snapshots, as uploads.h does.  No entry depends on it, and older
- * versions pass over it: who lacks it sends some changes again.
+ * It comes by the log and stays in snapshots, as uploads.h does.  No entry depends on it: a node
+ * that lacks it sends some changes again.
  */
 #ifndef CORE_DB_DELIVERED_H
 #define CORE_DB_DELIVERED_H

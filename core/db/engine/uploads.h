@@ -4,7 +4,7 @@
  * [backup#overwrite-protection].
  *
  * They come by the log and stay in snapshots, so a node knows just those of its own past.  No
- * entry depends on them, and older versions pass over them: who lacks one makes a copy more.
+ * entry depends on them: a node that lacks one makes another copy.
  */
 #ifndef CORE_DB_UPLOADS_H
 #define CORE_DB_UPLOADS_H

@@ -4,8 +4,8 @@
  *
  * A member requests the role of its flag, so it must learn of an assignment, even if it is down at
  * the time. The assignment is therefore a record in the list of removals.c, which is as durable as
- * the log, and which v1.4.0 replicates without interpreting it. Its value is a time whose lowest
- * bit is the role. The member accepts each value once, and stores the result (role.h).
+ * the log. Its value is a time whose lowest bit is the role. The member accepts each value once,
+ * and stores the result (role.h).
  */
 #include "core/node/standing/assignments.h"
 
