@@ -24,8 +24,6 @@ struct db_steps {
     uint64_t used, limit;  /* by the entry */
     _Atomic uint64_t most; /* limit, for other threads */
     _Atomic uint64_t seen; /* used, likewise, now and then */
-    uint64_t spare;        /* for what did not count yet when it was made */
-    uint32_t rules;        /* of the entry (rules.h) */
     uint64_t begun_ms;     /* the entry, by clock_coarse_ms() */
     uint64_t stop;         /* the running statement is ended there */
     sqlite3_stmt *running; /* NULL: nothing is counted */

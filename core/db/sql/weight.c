@@ -51,7 +51,6 @@ void weight_begin(struct db_weight *w, struct db_steps *steps)
 {
     w->used = 0;
     w->little = 0;
-    w->rules = DB_RULES;
     w->plan_steps = w->plan_large = 0;
     w->plan_most = PLAN_STEPS_MOST;
     w->inner_free = PLAN_STEPS_FREE;
@@ -188,11 +187,6 @@ bool weight_name(uint64_t bytes)
     return weight_add_work(bytes);
 }
 
-bool weight_moved(uint64_t bytes)
-{
-    return weight_little(bytes);
-}
-
 uint32_t weight_tree(void)
 {
     return here ? ++here->trees : 1;
@@ -276,24 +270,9 @@ void weight_left_nothing(struct db_weight *w)
     w->left_before = heap_counters()->lingering;
 }
 
-bool weight_since(uint32_t rules)
-{
-    return !here || here->rules >= rules;
-}
-
-bool weight_within(uint32_t rules)
-{
-    return here && here->rules >= rules;
-}
-
 bool weight_is_counting(void)
 {
     return here != NULL;
-}
-
-bool weight_reads_all(void)
-{
-    return true;
 }
 
 int weight_lacks(int rc)

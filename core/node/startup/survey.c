@@ -67,7 +67,9 @@ static void survey_write(struct survey *found, const struct record *r)
     if (wal_entry_of_record(&entry, r, NULL)) return;
     arena_init(&arena, 0);
     if (!command_decode(&command, &arena, entry.type, entry.payload, NULL)) {
-        if (db_rules_are_unreleased(command.rules)) found->unreleased = command.rules;
+        /* Releases have written 0, 3, and 16 onwards. */
+        if (command.rules < 16 && command.rules != 0 && command.rules != 3)
+            found->unreleased = command.rules;
         if (command.meter) found->meter = command.meter;
     }
     arena_fini(&arena);
