@@ -14,7 +14,6 @@
 #include "core/fsm/apply/applier.h"
 #include "core/net/rpc/frame.h"
 #include "core/net/rpc/loop.h"
-#include "core/node/duties/compare.h"
 #include "core/node/duties/schema_trial.h"
 #include "core/node/duties/succession_plan.h"
 #include "core/node/repair/heal.h"
@@ -111,9 +110,7 @@ struct succession *succession_new(const struct succession_options *o)
 static enum readiness succession_assess(struct succession *s)
 {
     if (s->o.node->succession.keeps_sqlite) return READINESS_NONE;
-    if (!heal_is_sound(s->o.heal) || heal_is_split(s->o.heal) ||
-        compare_is_pending(s->o.compare))
-        return READINESS_UNSOUND;
+    if (!heal_is_sound(s->o.heal) || heal_is_split(s->o.heal)) return READINESS_UNSOUND;
     if (state_holds(s->o.state, NODE_CATCHING_UP)) return READINESS_CATCHING_UP;
     return room_is_low(s->o.room) ? READINESS_DISK_LOW : READINESS_FIT;
 }
@@ -298,8 +295,8 @@ static void succession_find_obstacle(struct succession *s, uint64_t now_ms)
                        s->plan.state == SUCCESSION_PREPARING ? s->plan.since_ms
                                                              : recent_ms);
     if (*s->obstacle.held_back_by) return;
-    if (versions_current(s->o.versions) < DB_RULES || db_renew_limit(s->o.db) < DB_RULES)
-        succession_block(s, "index rebuild", "wait for the indexes to be rebuilt", "");
+    if (versions_current(s->o.versions) < DB_RULES)
+        succession_block(s, "version", "wait for the newest state machine version", "");
     else if (serve_is_loading(s->o.serve) || state_holds(s->o.state, NODE_RESTORING))
         succession_block(s, "load", "wait for the load or restore to end", "");
     else if (s->trial.result.has_failed)

@@ -27,7 +27,6 @@ struct succession_options { /* all borrowed */
     struct raft *raft;
     struct member *member;
     struct applier *applier;
-    struct db *db;
     struct heal *heal;
     struct room *room;
     struct snapshots *snapshots;
@@ -35,7 +34,6 @@ struct succession_options { /* all borrowed */
     struct serve *serve;
     struct loop *loop;
     struct readers *const *readers;
-    const struct compare *compare;
 };
 
 /* Release it with free(), after the readers have stopped. Returns NULL when out of memory. */

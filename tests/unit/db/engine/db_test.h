@@ -178,8 +178,10 @@ static inline void fixture_plant(struct fixture *f, const char *sql)
 
     assert_int_equal(db_commit(f->db, NULL), ERR_OK);
     w->internal = true;
+    sqlite3_db_config(w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 0, NULL);
     if (sqlite3_exec(w->sqlite, sql, NULL, NULL, NULL))
         fail_msg("%s", sqlite3_errmsg(w->sqlite));
+    sqlite3_db_config(w->sqlite, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
     w->internal = false;
     w->schema->stale = true;
     atomic_fetch_add(&f->db->schemas, 1);

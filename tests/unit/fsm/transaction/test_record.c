@@ -16,6 +16,7 @@ static Rqlite__TransactionEntry *recorded(const struct db_stmt *s,
 {
     Rqlite__TransactionEntry *entry;
     struct record record = {0};
+    record_begin(&record, &(Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT);
     uint64_t counted = record_add(&record, s, step);
     struct buf ours = record.fields, theirs = {0};
 
@@ -25,7 +26,7 @@ static Rqlite__TransactionEntry *recorded(const struct db_stmt *s,
                      ERR_OK);
     assert_int_equal(record_append(&theirs, &entry->base), ours.len);
     assert_memory_equal(ours.data, theirs.data, ours.len);
-    buf_fini(&ours);
+    record_clear(&record);
     buf_fini(&theirs);
     return entry;
 }

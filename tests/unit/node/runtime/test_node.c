@@ -701,7 +701,7 @@ static struct blob *taken_in_1970(const char *sql)
     x.statements = one_statement(&a, sql);
     b = pb_pack(&x.base, REQUEST_SPARE);
     assert_non_null(b);
-    command_seal(b, &(struct db_context){.time_ns = 1, .seed = 1});
+    command_seal(b, &(struct db_context){.time_ns = 1, .seed = 1, .rules = DB_RULES});
     arena_fini(&a);
     return b;
 }
