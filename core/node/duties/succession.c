@@ -151,7 +151,7 @@ static enum err succession_record(const struct succession *s, const char *sqlite
                                   struct barrier barrier)
 {
     const struct node_options *o = s->o.node;
-    struct engine_file f = {.upgraded_from = o->upgraded_from, .barrier = barrier};
+    struct engine_file f = {.barrier = barrier};
     struct why why;
 
     snprintf(f.sqlite, sizeof f.sqlite, "%s", sqlite);

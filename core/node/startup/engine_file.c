@@ -23,13 +23,11 @@ enum err engine_file_load(struct engine_file *out, struct io *io, const char *di
 
     *out = (struct engine_file){0};
     if (e) return e == ERR_NOT_FOUND || e == ERR_CORRUPT ? ERR_OK : e;
-    const char *from = strstr(text, FROM_LINE);
     char *barrier = strstr(text, BARRIER_LINE);
 
-    out->is_recorded = !f.bare && from;
+    out->is_recorded = !f.bare && strstr(text, FROM_LINE);
     if (!out->is_recorded && strcmp(text, VARIANT_PLAIN "\n") != 0) return ERR_OK;
     snprintf(out->sqlite, sizeof out->sqlite, "%.*s", (int)strcspn(text, "\n"), text);
-    if (from) out->upgraded_from = (unsigned)strtoul(from + strlen(FROM_LINE), NULL, 10);
     if (barrier) {
         out->barrier.index = strtoull(barrier + strlen(BARRIER_LINE), &barrier, 10);
         out->barrier.term = strtoull(barrier, NULL, 10);
@@ -41,8 +39,7 @@ enum err engine_file_save(const struct engine_file *f, struct io *io, const char
                           struct why *why)
 {
     char text[TEXT_MAX];
-    const int len =
-        snprintf(text, sizeof text, "%s" FROM_LINE "%u", f->sqlite, f->upgraded_from);
+    const int len = snprintf(text, sizeof text, "%s" FROM_LINE "0", f->sqlite);
 
     if (f->barrier.index)
         snprintf(text + len, sizeof text - (size_t)len,

@@ -6,8 +6,8 @@
  *     upgraded-from 0
  *     barrier INDEX TERM
  *
- * The barrier is in this file because an earlier release rewrites it in a rollback, which must
- * erase the barrier too.
+ * Earlier releases require the second line. The barrier is in this file because they rewrite it
+ * in a rollback, which must erase the barrier too.
  *
  * Thread: any.
  */
@@ -24,7 +24,6 @@ struct io;
 
 struct engine_file {
     char sqlite[VARIANT_NAME_MAX]; /* "" if the file is missing or corrupt */
-    unsigned upgraded_from;        /* as in node_options */
     struct barrier barrier;
     bool is_recorded; /* a node wrote it, and not an operator */
 };

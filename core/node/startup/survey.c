@@ -50,7 +50,6 @@ static void survey_snapshot(struct scan *scan, const char *dir)
     if (manifest && !snapshot_meta_of_manifest(&meta, manifest->data, manifest->len)) {
         pages_state(&state, &meta);
         scan->found.snapshot_index = meta.index;
-        scan->found.has_peers = meta.config.n > 1;
         scan->found.sqlite = db_state_sqlite(&state);
     }
     snapshot_meta_fini(&meta);
@@ -66,12 +65,9 @@ static void survey_write(struct survey *found, const struct record *r)
     found->has_tail = true;
     if (wal_entry_of_record(&entry, r, NULL)) return;
     arena_init(&arena, 0);
-    if (!command_decode(&command, &arena, entry.type, entry.payload, NULL)) {
-        /* Releases have written 0, 3, and 16 onwards. */
-        if (command.rules < 16 && command.rules != 0 && command.rules != 3)
-            found->unreleased = command.rules;
-        if (command.meter) found->meter = command.meter;
-    }
+    if (!command_decode(&command, &arena, entry.type, entry.payload, NULL) &&
+        command.meter)
+        found->meter = command.meter;
     arena_fini(&arena);
     blob_unref(entry.payload);
 }

@@ -13,9 +13,7 @@ struct survey {
     uint64_t snapshot_index; /* of the newest snapshot; 0 if there is none */
     uint32_t meter;  /* of a write in the tail (verdict_table.h); 0 if none has one */
     bool has_tail;   /* the log has writes after the newest snapshot, or is unreadable */
-    bool has_peers;  /* the newest snapshot lists other members */
     uint32_t sqlite; /* version number of the SQLite that took it; 0 if unknown */
-    uint32_t unreleased; /* an unreleased state machine version in the tail; 0 if none */
 };
 
 struct survey survey_directory(const char *dir);

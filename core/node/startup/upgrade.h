@@ -4,8 +4,7 @@
  *
  * The file "engine" names the SQLite that applies the directory's log. An earlier pin's
  * directory belongs to its frozen program. A later pin's is taken over in a rollback, if no write
- * follows its snapshot. Where the log must be replayed with another SQLite
- * (format 1, evaluation builds), the original files are first copied to before-upgrade/.
+ * follows its snapshot.
  *
  * Thread: the main thread, before the node is opened.
  */
@@ -31,7 +30,7 @@ bool upgrade_needs_predecessor(const char *dir, unsigned format, bool replays_al
 MUST_USE enum err upgrade_inspect(struct upgrade *u, const char *dir, unsigned format,
                                   struct why *why);
 
-/* Keep the original if necessary, record this build's engine and set the warning. Call with
+/* Record this build's engine and set the warning. Call with
  * the directory locked, before its log or snapshots are opened. */
 MUST_USE enum err upgrade_take_over(struct upgrade *u, const char *dir, struct why *why);
 
