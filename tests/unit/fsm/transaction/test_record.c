@@ -16,6 +16,7 @@ static Rqlite__TransactionEntry *recorded(const struct db_stmt *s,
 {
     Rqlite__TransactionEntry *entry;
     struct record record = {0};
+
     record_begin(&record, &(Rqlite__QueryRequest)RQLITE__QUERY_REQUEST__INIT);
     uint64_t counted = record_add(&record, s, step);
     struct buf ours = record.fields, theirs = {0};
@@ -51,12 +52,9 @@ static void test_a_record_holds_every_field_of_a_statement(void **state)
     assert_true(s->first && s->like_pattern_limit == 50001 &&
                 s->trigger_depth_limit == 3);
     assert_int_equal(s->n_parameters, 5);
-    assert_true(s->parameters[0]->value->integer == INT64_MIN);
-    assert_true(s->parameters[1]->value->real == 0.5);
     assert_string_equal(s->parameters[2]->name, "name");
-    assert_int_equal(s->parameters[2]->value->kind_case, RQLITE__VALUE__KIND_TEXT);
-    assert_memory_equal(s->parameters[3]->value->blob.data, blob, sizeof blob);
-    assert_null(s->parameters[4]->value);
+    for (size_t i = 0; i < 5; i++)
+        assert_null(s->parameters[i]->value); /* they are in the step */
     arena_fini(&arena);
 }
 
