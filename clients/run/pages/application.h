@@ -19,7 +19,8 @@ struct application {
         unhealthy_at_ms; /* when its last term ended with a failed health check, or 0 */
     bool has_moved;      /* its last term ended with a move */
     bool has_peers;      /* other launchers have stood by for it, or it for them */
-    /* Why its last term ended under a program that may be a job. Otherwise the code is 0. */
+    /* Why its last term ended under a program that may be a job. Otherwise, and from its
+     * next term on, the code is 0. */
     struct why interruption;
     bool may_repeat_job; /* it went on after one only because of its peers */
     int64_t last_token;  /* 0 until this launcher has been the owner */

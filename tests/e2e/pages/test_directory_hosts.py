@@ -150,6 +150,25 @@ def test_the_first_start_never_replaces_real_data(wiki):
     assert listing(first / "data") == listing(copy / "data") == stored(wiki)
 
 
+@pytest.mark.parametrize("seeds", [0, 50])
+def test_the_first_start_tells_real_data_from_an_unused_installation_of_the_same_size(wiki, seeds):
+    def install(script="true"):
+        host = wiki.host()
+        host.outside("sh", "-ec", "mkdir data; cd data; echo $$ > secret; sqlite3 app.db 'PRAGMA journal_mode=WAL; CREATE TABLE t(v); "
+                     f"INSERT INTO t SELECT random() FROM generate_series(1, {seeds})'; {script}")
+        return host
+
+    install().run("sh", "-ec", "sqlite3 data/app.db 'DELETE FROM t'; echo started > data/log")
+    for script in "sqlite3 app.db 'INSERT INTO t VALUES(1)'", "head -c 100000 /dev/urandom > upload":
+        real = install(script)
+        before = listing(real / "data")
+        assert "the cluster already has wiki" in real.run("true", status=125).stderr
+        assert listing(real / "data") == before
+    unused = install("head -c 5000 /dev/zero > log")
+    unused.run("true")
+    assert listing(unused / "data") == stored(wiki)
+
+
 def test_a_new_application_starts_with_an_empty_directory(wiki):
     script = '[ -e data/installed ] || sqlite3 data/app.db "CREATE TABLE t(v)"; touch data/installed'
     for host in wiki.host(), wiki.host():

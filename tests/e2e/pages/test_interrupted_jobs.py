@@ -46,15 +46,33 @@ def test_a_job_that_has_waited_for_another_is_not_run_again(wiki, node):
 
 
 @pytest.mark.exhaustive
-def test_a_job_that_is_repeated_because_another_was_waiting_fails(wiki, node):
+@pytest.mark.parametrize("outage", ["freeze", "restart"])
+def test_an_interrupted_job_is_not_run_again_because_another_was_waiting(wiki, node, outage):
+    first = create(wiki).start(*PROGRAM, flags=[*LEASE, "--priority", "9"])
+    first.wait_log("committed")
+    second = wiki.host().start(SQLITE3, "data/app.db", "INSERT INTO t VALUES(2)", flags=LEASE)
+    wait_until(lambda: f"process {second.process.pid}" in wiki.operator.run(flags=["--status"]).stdout, "the second launcher's report")
+    if outage == "freeze":
+        node.freeze()
+        first.wait_log("stopped the program")
+        node.wake()
+    else:
+        interrupt(node, [first])
+    wait_until(lambda: first.process.poll() is not None or count([first], "committed") > 1, "the launcher to decide")
+    assert first.process.poll() == 125 and "is not run again" in first.log()
+    assert second.process.wait(PATIENCE) == 0 and stored(wiki) == {"app.db": [1, 2]}
+
+
+@pytest.mark.soak
+def test_a_job_that_is_repeated_after_the_waiting_one_has_failed_fails_too(wiki, node):
     first = create(wiki).start("sh", "-c", "echo started >&2; until test -e done; do sleep 0.1; done", flags=LEASE)
     first.wait_log("started")
-    second = wiki.host().start("true", flags=LEASE)
+    second = wiki.host().start("false", flags=LEASE)
     wait_until(lambda: f"process {second.process.pid}" in wiki.operator.run(flags=["--status"]).stdout, "the second launcher's report")
     interrupt(node, [first])
     (first / "done").touch()
     assert first.process.wait(PATIENCE) == 125 and "done twice" in first.log()
-    assert second.process.wait(PATIENCE) == 0
+    assert second.process.wait(PATIENCE) == 1
 
 
 @pytest.mark.soak

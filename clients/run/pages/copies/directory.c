@@ -9,6 +9,7 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "clients/run/pages/copies/first_start.h"
 #include "clients/run/pages/copies/local.h"
 #include "clients/run/pages/tree/quota.h"
 #include "clients/run/pages/tree/stray.h"
@@ -236,19 +237,6 @@ static enum err directory_check_import(struct directory *d, struct why *why)
     return ERR_OK;
 }
 
-/* If an unused installation was imported, the application must not go on with it. */
-static bool directory_holds_more(struct directory *d)
-{
-    uint64_t stored = 0;
-    bool has_file = false;
-
-    for (const struct entry *entry = NULL; (entry = entry_next(&d->entries, entry));) {
-        has_file |= entry_is_file(entry);
-        if (entry->data.type == ENTRY_DATABASE) stored += entry->data.size;
-    }
-    return has_file ? stray_database_bytes(&d->mirror) > stored : directory_has_data(d);
-}
-
 /* A database that was moved here to correct a path must not give way to an empty one. */
 static enum err directory_check_first_database(struct directory *d,
                                                const struct store *store, struct why *why)
@@ -275,11 +263,14 @@ static enum err directory_check_first_start(struct directory *d,
                                             const struct store *store, struct why *why)
 {
     bool is_import = d->options->import && (!d->was_replicated || !*d->options->command);
+    bool holds_more = false;
     struct tree_node *unknown = NULL;
     char path[PATH_MAX];
 
-    if ((is_import || (!d->was_replicated && directory_holds_more(d))) &&
-        stray_find_unknown(&d->mirror, false, &unknown, why))
+    if (!is_import && !d->was_replicated &&
+        first_start_compare_directory(d, store, &holds_more, why))
+        return why->code;
+    if ((is_import || holds_more) && stray_find_unknown(&d->mirror, false, &unknown, why))
         return why->code;
     if (!unknown) return ERR_OK;
     return why_set(
@@ -341,13 +332,12 @@ enum err directory_check(struct directory *d, const struct store *store, struct 
             "directory" REPORT_KEEP_CORRUPT,
             d->tree.path);
     if (d->is_surveyed) return ERR_OK;
-    d->is_surveyed = true;
     directory_compare_settings(d);
     if (stray_survey(&d->mirror, file->version, local_recover, why) ||
         directory_check_first_database(d, store, why) ||
         directory_check_first_start(d, store, why))
         return why->code;
-    d->was_replicated = d->has_been_checked = true;
+    d->is_surveyed = d->was_replicated = d->has_been_checked = true;
     return ERR_OK;
 }
 

@@ -24,6 +24,7 @@ struct directory {
     int64_t token, serial; /* a moment at or after the rows that it has */
     enum { DIRECTORY_BEHIND, DIRECTORY_FETCHED, DIRECTORY_DIVERGED } state;
     size_t fetched_rows;
+    int64_t imported_rows; /* see first_start.h */
     bool is_surveyed, was_replicated, has_compared_settings;
     bool has_been_checked; /* this launcher has accepted or published what it found */
 };

@@ -11,7 +11,7 @@
 
 /* Before a claim: counts the rows of the small files that it will import. */
 void first_start_measure(struct application *app);
-/* After the import of a file: stores that count in the cluster. */
+/* After the import of a file or the directory: stores that count in the cluster. */
 void first_start_record(const struct application *app, size_t file);
 
 /* ERR_EXISTS: the cluster's copy is new, and the file was never replicated and has more rows
@@ -20,5 +20,11 @@ void first_start_record(const struct application *app, size_t file);
  * and so does any file if the cluster has not recorded that one. */
 MUST_USE enum err first_start_check(struct application *app, size_t file,
                                     struct why *why);
+/* The same question for a surveyed directory that was never replicated. It holds more if its
+ * databases are larger than the cluster's; or if the cluster's copy is new, and it has more
+ * rows or clearly more in other files. Only small databases are downloaded to count rows. */
+MUST_USE enum err first_start_compare_directory(struct directory *d,
+                                                const struct store *store,
+                                                bool *holds_more, struct why *why);
 
 #endif

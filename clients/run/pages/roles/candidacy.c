@@ -97,7 +97,13 @@ static bool candidacy_resumes(const struct candidacy *c)
     const struct application *app = c->app;
 
     return app->last_token && app->store.app.token == app->last_token &&
-           !app->unhealthy_at_ms && !app->has_moved;
+           !app->unhealthy_at_ms && !app->has_moved && !app->interruption.code;
+}
+
+/* Was this launcher the last owner, with an interrupted program that may be a job? */
+static bool candidacy_yields(const struct candidacy *c)
+{
+    return c->app->interruption.code && c->app->store.app.token == c->app->last_token;
 }
 
 /* How long after the owner's last sign of life. */
@@ -120,14 +126,17 @@ static enum err candidacy_count_ranks(const struct candidacy *c, int64_t *out,
 {
     const struct application *app = c->app;
     const struct store *store = &app->store;
-    /* A host with a full disk lets every ready one go first. */
-    const int64_t priority = host_disk_is_full() ? INT64_MIN : app->options->priority;
+    /* These let every ready host go first. */
+    const int64_t priority =
+        host_disk_is_full() || candidacy_yields(c) ? INT64_MIN : app->options->priority;
     char key[KEY_BYTES];
     struct term term;
 
     if (roster_count_ranks_above(&store->source, store->name, candidacy_key(app, key),
                                  priority, out, why))
         return why->code;
+    /* They may count this host twice: on the roster, and as the owner. */
+    if (candidacy_yields(c) && *out) *out += 2;
     if (!c->has_seen_outage || store->app.term_state >= TERM_HANDED_OVER ||
         !store->app.lease_ms)
         return ERR_OK;

@@ -16,10 +16,11 @@
 /* Is it a job, as far as the cluster shows within a moment? */
 bool job_is_likely(struct application *app);
 /* For a standby that has just read the store. Fails with ERR_IO if its last term ended in the
- * middle of a job, and otherwise as batch.h says. */
+ * middle of a job, and otherwise as batch.h says. A launcher that waits to run a job looks like
+ * a standby. So the interrupted one lets it go first, and fails if its program finishes. */
 MUST_USE enum err job_check_interruption(struct application *app, struct why *why);
-/* For a program that has exited with 0. A launcher that waits to run a job looks like a standby,
- * so only this shows that a job was repeated. Fails with ERR_IO then. */
+/* For a program that has exited with 0. Fails with ERR_IO if that was a repeated job, as after
+ * a waiting launcher has left or failed. */
 MUST_USE enum err job_check_finish(const struct application *app, struct why *why);
 
 #endif

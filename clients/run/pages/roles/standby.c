@@ -416,6 +416,8 @@ enum err standby_run(struct application *app, struct why *why)
     candidacy_report(&s.candidacy, false);
     /* One that has only waited for a job to finish is probably the next job. */
     app->has_peers |= s.candidacy.has_seen_renewal && !s.candidacy.follows_job;
+    app->may_repeat_job |= app->interruption.code != ERR_OK;
+    app->interruption.code = ERR_OK;
     app->last_token = s.candidacy.token;
     return ERR_OK;
 }

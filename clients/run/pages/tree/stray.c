@@ -361,10 +361,11 @@ enum err stray_find_unknown(struct mirror *m, bool only_databases, struct tree_n
     return ERR_OK;
 }
 
-uint64_t stray_database_bytes(const struct mirror *m)
+struct stray_sizes stray_measure(const struct mirror *m, stray_on_database on_database,
+                                 void *context)
 {
     struct tree_node *root = m->tree->root;
-    uint64_t bytes = 0;
+    struct stray_sizes sizes = {};
     struct stat info;
 
     for (struct tree_node *node = root; node; node = tree_next(root, node)) {
@@ -373,11 +374,18 @@ uint64_t stray_database_bytes(const struct mirror *m)
                      : -1;
 
         if (fd < 0) continue;
-        struct db_size size = format_db_size(
-            format_reader(&fd), fstat(fd, &info) ? 0 : (uint64_t)info.st_size, 0);
+        uint64_t file_bytes = fstat(fd, &info) ? 0 : (uint64_t)info.st_size;
+        struct db_size size = format_db_size(format_reader(&fd), file_bytes, 0);
+        uint64_t bytes = (uint64_t)size.pages * size.page_size;
 
-        if (size.has_header) bytes += (uint64_t)size.pages * size.page_size;
+        if (size.has_header) {
+            sizes.database_bytes += bytes;
+            sizes.has_log |= stray_has_log(m, node);
+            if (on_database) on_database(context, fd, bytes);
+        } else {
+            sizes.file_bytes += file_bytes;
+        }
         close(fd);
     }
-    return bytes;
+    return sizes;
 }

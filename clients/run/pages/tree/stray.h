@@ -17,8 +17,16 @@ MUST_USE enum err stray_survey(struct mirror *m, int64_t version, stray_recover 
 /* After the survey: the first file, or database, whose content the cluster never had, or NULL. */
 MUST_USE enum err stray_find_unknown(struct mirror *m, bool only_databases,
                                      struct tree_node **out, struct why *why);
-/* The size of the databases in the directory. */
-uint64_t stray_database_bytes(const struct mirror *m);
+
+struct stray_sizes {
+    uint64_t database_bytes, file_bytes;
+    bool has_log; /* some database has a WAL or a journal */
+};
+typedef void (*stray_on_database)(void *context, int fd, uint64_t bytes);
+
+/* The sizes of the directory's databases and other files. on_database may be NULL. */
+struct stray_sizes stray_measure(const struct mirror *m, stray_on_database on_database,
+                                 void *context);
 
 /* Is it one that stays where it is, unless it is in an entry's way? */
 bool stray_is_left_alone(const struct tree_node *node);
