@@ -202,6 +202,8 @@ function plainCard(result, sql, place) {
         el('button.link', {type: 'button', title: 'For programs and .import: text is unchanged',
           onclick: () => saveCsv(result, head, 'result-exact.csv', toCsv)}, 'Exact CSV'));
     card.append(...dataTable(result));
+  } else if (!result.error && isQuery(sql)) {
+    head.append(el('span', {}, 'no rows are returned when it is sent as a write'));
   } else if (!result.error) {
     const none = definesOnly(sql);
     head.append(el('span', {}, controlOf(sql).kind ? 'done' : plural(none ? 0 : result.rows_affected || 0, 'row') + ' changed'));
@@ -463,6 +465,16 @@ function whyRefused(statements, todo, reads, {lacksBegin}) {
   return whyUnclear(statements) || Transaction.whyNot(statements[0]) || lacksBegin || whyApart(todo.filter(p => !p.within));
 }
 
+const Submitted = {text: null, at: 0};
+
+/* A fast write is over before the second click of a double click. */
+function submit() {
+  const text = selection() || $('sql').value, now = performance.now();
+  if (text === Submitted.text && now - Submitted.at < DOUBLE_CLICK_MS && !splitStatements(text).every(isQuery)) return;
+  Object.assign(Submitted, {text, at: now});
+  run();
+}
+
 /* Run what the editor has, or what a button stands for. */
 async function run(button = '') {
   const text = button || selection() || $('sql').value, statements = splitStatements(text);
@@ -536,9 +548,14 @@ INSERT INTO people (name, born) VALUES ('Ada Lovelace', 1815), ('Alan Turing', 1
 SELECT * FROM people ORDER BY born;`;
 
 /* Until something has been run in this browser.  A database that is in use is only read. */
-function showExample() {
-  const [table] = Editor.names.tables.values();
-  $('example-sql').textContent = table ? 'SELECT * FROM ' + asWritten(table.name) + ' LIMIT 10;' : EXAMPLE;
+async function showExample() {
+  await Login.ready.promise;
+  if (!Past.known) {
+    const names = [...Editor.names.tables.values()].map(table => table.name), refused = await unreadable(names);
+    const name = names.find(n => !refused.has(n));
+    $('example-sql').textContent = name ? 'SELECT * FROM ' + asWritten(name) + ' LIMIT 10;'
+      : names.length ? 'SELECT name, type FROM sqlite_master;' : EXAMPLE;
+  }
   $('example').hidden = Past.known;
 }
 
@@ -556,8 +573,7 @@ const Past = {
     this.show();
   },
   save() {
-    this.known = true;
-    showExample();
+    this.known = $('example').hidden = true;
     try { localStorage.setItem('rqlite-history', JSON.stringify(this.list)); } catch { /* full, or private */ }
     this.show();
   },
@@ -569,8 +585,9 @@ const Past = {
   },
 };
 
-function remember(sql) {
+async function remember(sql) {
   if (sql.length > 20000) return;
+  await Login.ready.promise;
   Past.load(); // another tab may have changed it
   Past.list = [sql, ...Past.list.filter(s => s !== sql)].slice(0, HISTORY_MAX);
   Past.save();
@@ -580,10 +597,26 @@ function remember(sql) {
 
 let schema = [], chosenTable = null;
 
+/* Those of the tables that the user may not read. */
+async function unreadable(names) {
+  const probes = names.map(name => uncounted('SELECT 1 FROM ' + quoteName(name) + ' LIMIT 0'));
+  const {results = []} = names.length ? await postStatements('query', ['level=none'], probes).catch(() => ({})) : {};
+  return new Set(names.filter((_, i) => results[i]?.error?.startsWith('not authorized')));
+}
+
+/* Rows of a query, as the page's transaction sees them if one is open. */
+async function schemaRows(sql) {
+  if (Transaction.state !== 'open' || running) return rowsOf(sql);
+  const a = await Transaction.sendPart('query', [], {list: [{sql: uncounted(sql)}]});
+  if (errorOf(a)) throw new Error(errorOf(a));
+  return a.results[0].values || [];
+}
+
 async function loadSchema() {
-  const rows = await rowsOf("SELECT type, name, tbl_name, sql FROM sqlite_master " +
+  const rows = await schemaRows("SELECT type, name, tbl_name, sql FROM sqlite_master " +
     "WHERE name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY type = 'view', name");
-  schema = rows.map(([type, name, table, sql]) => ({type, name, table, sql}));
+  const refused = await unreadable(rows.filter(([type]) => type === 'table' || type === 'view').map(([, name]) => name));
+  schema = rows.map(([type, name, table, sql]) => ({type, name, table, sql, isRefused: refused.has(name)}));
   const chosen = schema.find(s => s.name === chosenTable && s.type !== 'trigger');
   listSchema();
   if (chosen) await showTable(chosen);
@@ -595,7 +628,7 @@ function listSchema() {
   const shown = schema.filter(s => (s.type === 'table' || s.type === 'view') && s.name.toLowerCase().includes(wanted));
   $('schema-list').replaceChildren(...shown.map(s => {
     const b = el('button', {type: 'button', onclick: () => guarded(() => showTable(s))}, s.name,
-      s.type === 'view' ? el('span.badge', {}, 'view') : null);
+      s.type === 'view' ? el('span.badge', {}, 'view') : null, s.isRefused ? el('span.badge.warn', {}, 'no access') : null);
     b.dataset.name = s.name;
     b.setAttribute('aria-current', s.name === chosenTable);
     return el('li', {}, b);
@@ -606,19 +639,25 @@ function listSchema() {
 async function showTable(s) {
   chosenTable = s.name;
   for (const b of $('schema-list').querySelectorAll('button')) b.setAttribute('aria-current', b.dataset.name === s.name);
-  $('schema-detail').replaceChildren(); // what follows fails for a broken view
+  const name = quoteText(s.name), isOwn = t => bareName(quoteName(t.table)) === bareName(quoteName(s.name));
+  const texts = [s, ...schema.filter(t => isOwn(t) && t.sql && (t.type === 'index' || t.type === 'trigger'))];
+  const definition = [el('h3', {}, 'SQL'), el('div.card', {}, el('pre', {tabIndex: 0}, texts.map(t => t.sql + ';').join('\n\n')))];
+  $('schema-detail').replaceChildren();
   const [columns, keys, indexes] = await Promise.all([
-    rowsOf('SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(?)', s.name),
-    rowsOf('SELECT "from", "table", "to", on_update, on_delete FROM pragma_foreign_key_list(?)', s.name),
-    rowsOf('SELECT l.name, l."unique", l.origin, l.partial, group_concat(coalesce(i.name, \'(expression)\'), \', \') ' +
-      'FROM pragma_index_list(?) l JOIN pragma_index_info(l.name) i GROUP BY l.seq ORDER BY l.seq', s.name)]);
+    schemaRows(`SELECT name, type, "notnull", dflt_value, pk, hidden FROM pragma_table_xinfo(${name})`),
+    schemaRows(`SELECT "from", "table", "to", on_update, on_delete FROM pragma_foreign_key_list(${name})`),
+    schemaRows('SELECT l.name, l."unique", l.origin, l.partial, group_concat(coalesce(i.name, \'(expression)\'), \', \') ' +
+      `FROM pragma_index_list(${name}) l JOIN pragma_index_info(l.name) i GROUP BY l.seq ORDER BY l.seq`)]).catch(e => {
+    if (chosenTable === s.name) $('schema-detail').replaceChildren(el('h2', {}, s.name), ...definition); // of a broken view
+    throw e;
+  });
   if (chosenTable !== s.name) return;
   const keyIsRowid = !indexes.some(([, , origin]) => origin === 'pk'); // any other key takes NULL
   const count = el('span.muted');
   const out = [
     el('div.bar', {}, el('h2', {}, s.name), s.type === 'view' ? el('span.badge', {}, 'view') : null, count, el('span.space'),
       el('button', {type: 'button', onclick: () => guarded(async () => {
-        const [[n]] = await rowsOf('SELECT count(*) FROM ' + quoteName(s.name));
+        const [[n]] = await schemaRows('SELECT count(*) FROM ' + quoteName(s.name));
         count.textContent = plural(n, 'row');
       })}, 'Count rows'),
       el('button.primary', {type: 'button', onclick: () => browse(s.name)}, 'Browse')),
@@ -635,9 +674,7 @@ async function showTable(s) {
   if (keys.length > 0)
     out.push(el('h3', {}, 'Foreign keys'), el('div.card.scroll', {}, plainTable('Foreign keys', ['Column', 'Refers to', 'On update', 'On delete'],
       keys.map(([from, table, to, update, del]) => [from, table + (to === null ? '' : ' (' + to + ')'), update, del]))));
-  const texts = [s, ...schema.filter(t => t.table === s.name && t.sql && (t.type === 'index' || t.type === 'trigger'))];
-  out.push(el('h3', {}, 'SQL'), el('div.card', {}, el('pre', {tabIndex: 0}, texts.map(t => t.sql + ';').join('\n\n'))));
-  $('schema-detail').replaceChildren(...out);
+  $('schema-detail').replaceChildren(...out, ...definition);
 }
 
 function browse(name) {
@@ -646,6 +683,8 @@ function browse(name) {
     $('outcome').textContent = 'Still running … Wait for it, or cancel it, and then browse.';
     return;
   }
+  if ($('endpoint').value === 'execute') $('endpoint').value = 'request';
+  showChoices();
   replaceText('SELECT * FROM ' + quoteName(name) + ' LIMIT 100');
   run();
 }
@@ -701,9 +740,9 @@ function begin() {
   });
   showTheme();
 
-  $('sql-form').addEventListener('submit', e => { e.preventDefault(); run(); });
+  $('sql-form').addEventListener('submit', e => { e.preventDefault(); submit(); });
   $('sql-form').addEventListener('keydown', e => {
-    if (e.key === 'Enter' && (e.ctrlKey || e.metaKey)) { e.preventDefault(); run(); }
+    if (e.key === 'Enter' && (e.ctrlKey || e.metaKey)) { e.preventDefault(); if (!e.repeat) run(); }
   });
   document.addEventListener('selectionchange', showWhatRuns);
   for (const type of ['select', 'input', 'keyup', 'mouseup']) $('sql').addEventListener(type, showWhatRuns);
@@ -713,8 +752,10 @@ function begin() {
   $('history-clear').addEventListener('click', () => { Past.list = []; Past.save(); });
   document.addEventListener('click', e => { if (!$('history-menu').contains(e.target)) $('history-menu').open = false; });
   document.addEventListener('keydown', e => { if (e.key === 'Escape') $('history-menu').open = false; });
-  Past.load();
-  window.addEventListener('storage', () => Past.load());
+  Login.ready.promise.then(() => {
+    Past.load();
+    window.addEventListener('storage', e => e.key === 'rqlite-history' && Past.load());
+  });
   Editor.begin();
   Live.begin();
   Activity.begin();
@@ -748,7 +789,7 @@ function begin() {
     if (e.dataTransfer.files.length > 0) { $('restore-file').files = e.dataTransfer.files; guarded(chosen); }
   });
 
-  showUser();
+  Login.begin();
   loadHead();
   setInterval(() => {
     if (document.hidden) return;

@@ -108,8 +108,11 @@ const Editor = {
   begin() {
     const area = $('sql');
     // A reload keeps the text.
-    try { area.value ||= sessionStorage.getItem('rqlite-draft') || ''; } catch { /* private */ }
-    window.addEventListener('pagehide', () => { try { sessionStorage.setItem('rqlite-draft', area.value); } catch { /* full, or private */ } });
+    Login.ready.promise.then(() => {
+      try { area.value ||= sessionStorage.getItem('rqlite-draft') || ''; } catch { /* private */ }
+      window.addEventListener('pagehide', () => { try { sessionStorage.setItem('rqlite-draft', area.value); } catch { /* full, or private */ } });
+      this.paint();
+    });
     area.addEventListener('input', e => {
       this.paint();
       if (e.inputType === 'insertText' && e.data?.length === 1) this.offer(false); else this.close();

@@ -5,8 +5,10 @@
 const Live = {
   RETRY_MS: 1000,
   SILENCE_MS: 25000, // the node says something every ten seconds at least
+  PROBE_MS: 1000, PROBE_TIMEOUT_MS: 3000,
   MOST: 3, // a browser has six connections to a node, and the rest of the page needs some
   watches: new Map(), // card -> what stops its watch, the oldest first
+  connections: new Set(), // a function that ends each
 
   /* What a transaction sees nobody else does. */
   suits: sql => /^(?:SELECT|VALUES)$/.test(verb(sql)) && Transaction.state === 'none',
@@ -16,6 +18,14 @@ const Live = {
     new MutationObserver(() => {
       for (const [card, stop] of this.watches) if (!card.isConnected) stop();
     }).observe($('results'), {childList: true});
+    this.probe();
+  },
+
+  /* A frozen node keeps its streams open, and a result must not pass for current until their silence shows it. */
+  async probe() {
+    const ends = [...this.connections], signal = AbortSignal.timeout(this.PROBE_TIMEOUT_MS);
+    if (ends.length > 0 && !document.hidden) await ask('console/user', {signal}).catch(() => signal.aborted && ends.forEach(end => end()));
+    setTimeout(() => this.probe(), this.PROBE_MS);
   },
 
   /* Give a card its switch. */
@@ -36,7 +46,7 @@ const Live = {
       say('warn', 'connecting');
       this.keep(sql, controller.signal, a => {
         if (!a.error) this.show(card, control, plainCard(a.results[0] || {}, sql, place));
-        say(a.error ? 'warn' : 'good', a.error ? 'not live: ' + a.error : 'up to date');
+        say(errorOf(a) ? 'warn' : 'good', a.error ? 'not live: ' + a.error : errorOf(a) ? 'the query fails' : 'up to date');
       }).catch(e => controller.signal.aborted || this.watches.get(card)('not live: ' + e.message));
     };
     card.firstChild.append(control);
@@ -72,6 +82,7 @@ const Live = {
     const own = new AbortController(), end = () => own.abort();
     let timer = setTimeout(end, this.SILENCE_MS), rest = '';
     signal.addEventListener('abort', end);
+    this.connections.add(end);
     try {
       const r = await request('db/watch?blob_array&exact&q=' + encodeURIComponent(sql), {signal: own.signal});
       for (const reader = r.body.pipeThrough(new TextDecoderStream()).getReader(); ;) {
@@ -92,6 +103,7 @@ const Live = {
     } finally {
       clearTimeout(timer);
       signal.removeEventListener('abort', end);
+      this.connections.delete(end);
       end();
     }
   },

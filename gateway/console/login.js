@@ -15,8 +15,59 @@ class NotAllowed extends Error {
   }
 }
 
-async function showUser() {
-  const name = await ask('console/user').then(text => text.replace(/\n$/, ''), () => '');
-  $('user').textContent = name;
-  $('user').parentNode.hidden = !name;
-}
+/* The history, the draft and the page itself belong to one user. The browser keeps one login for all its tabs. */
+const Login = {
+  name: null, // until the node has said it; empty without a login
+  ready: Promise.withResolvers(),
+
+  async check() {
+    const name = await poll('console/user').then(text => text.replace(/\n$/, ''), () => null);
+    if (name === null || name === this.name) return;
+    if (this.name !== null) return this.restart();
+    this.name = name;
+    $('user').textContent = name;
+    $('user').parentNode.hidden = $('sign-out').hidden = !name;
+    this.claim('localStorage', name);
+    this.claim('sessionStorage', name);
+    this.ready.resolve();
+  },
+
+  /* Removes what another user has left in a storage. */
+  claim(kind, name) {
+    try {
+      const storage = window[kind];
+      if ((storage.getItem('rqlite-user') || '') === name) return;
+      for (const key of ['rqlite-history', 'rqlite-draft']) storage.removeItem(key);
+      storage.setItem('rqlite-user', name);
+    } catch { /* full, or private */ }
+  },
+
+  /* Loads the page again, without its text and without a login in its address. */
+  restart() {
+    $('sql').value = '';
+    document.body.hidden = true;
+    Transaction.become('none');
+    Connection.hasTemp = false;
+    location.replace(NODE + 'console/');
+  },
+
+  /* A browser forgets its login when another one gets 401. Only XMLHttpRequest can give it one, on a route that refuses it. */
+  async signOut() {
+    Transaction.leave(false);
+    await new Promise(resolve => {
+      const r = new XMLHttpRequest();
+      r.open('GET', NODE + 'leader', true, 'signed-out', 'signed-out');
+      Object.assign(r, {timeout: POLL_TIMEOUT_MS, onloadend: resolve}).send();
+    });
+    this.claim('localStorage', '');
+    this.claim('sessionStorage', '');
+    this.restart();
+  },
+
+  begin() {
+    $('sign-out').addEventListener('click', () => this.signOut());
+    window.addEventListener('storage', e => e.key === 'rqlite-user' && this.check());
+    window.addEventListener('pageshow', e => e.persisted && this.check());
+    this.check();
+  },
+};

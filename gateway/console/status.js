@@ -144,6 +144,7 @@ async function loadHead() {
     $('raft-state').className = isRefused ? 'badge' : 'badge bad';
     $('raft-state').textContent = isRefused ? 'not shown' : 'unreachable';
     $('leader-id').textContent = 'unknown';
+    for (const id of ['node-id', 'version']) if ($(id).textContent === '…') $(id).textContent = 'unknown';
     showAge(!isRefused);
   }
 }
@@ -168,7 +169,7 @@ let isPolling = false;
 async function pollStatus() {
   if (isPolling) return;
   isPolling = true;
-  await Promise.all([performance.now() - Seen.refusedAt > REFUSED_POLL_MS && loadHead(),
+  await Promise.all([Login.name === null && Login.check(), performance.now() - Seen.refusedAt > REFUSED_POLL_MS && loadHead(),
     current === 'status' && $('status-auto').checked && guarded(loadStatus), current === 'nodes' && guarded(loadNodes)]);
   isPolling = false;
 }

@@ -18,6 +18,7 @@ const Connection = {
   autocommit: true,
   hasTemp: false,
   detach: false, // the state names a transaction that has ended
+  idle: Promise.resolve(),
 
   /* tx=- makes an older node refuse the request instead of ignoring the state. */
   query(option = '') {
@@ -31,7 +32,14 @@ const Connection = {
       hasTemp: !!report.has_temp, detach: false});
   },
 
-  async post(endpoint, params, statements, signal) {
+  /* Each request needs the state from the one before it. */
+  post(...args) {
+    const response = this.idle.then(() => this.postNow(...args));
+    this.idle = response.catch(() => null);
+    return response;
+  },
+
+  async postNow(endpoint, params, statements, signal) {
     const key = {'Idempotency-Key': this.id, 'Idempotency-Serial': String(++this.serial)};
     // Aborting only disconnects, which does not stop a write, nor a read at once.
     const tag = 'tag=' + this.id + '-' + this.serial;

@@ -120,17 +120,151 @@ def test_a_refusal_names_the_permission_or_the_password(node, browser, directory
     wait_until(lambda: "password is wrong" in browser.paste("SELECT 1"), "the refusal")
 
 
-def test_another_user_can_sign_in(node, browser, directory):
+def start_with_two_users(node, directory, *public):
+    users = Path(directory, "users.json")
+    users.write_text(json.dumps([{"username": name, "password": "secret", "perms": ["all"]} for name in ("eve", "bob")]
+                                + [{"username": "*", "perms": ["ready", *public]}]))
+    node.start("-auth", str(users))
+
+
+def sign_in(browser, node, name):
+    """As the browser's dialog does."""
+    browser.driver.get(f"http://{name}:secret@127.0.0.1:{node.http}/leader")
+    wait_shown(browser.open(node), "user", name)
+
+
+def stored(browser):
+    return browser.driver.execute_script("return JSON.stringify([$('sql').value, $('history').innerHTML, localStorage, sessionStorage])")
+
+
+def test_a_users_sql_outlasts_a_reload_but_is_not_shown_to_the_next(node, browser, directory):
+    browser.expect("401")
+    start_with_two_users(node, directory)
+    sign_in(browser, node, "eve")
+    browser.paste("SELECT 'private'")
+    wait_shown(browser.open(node), "user", "eve")
+    assert browser.id("sql").get_property("value") == "SELECT 'private'" and len(browser.all("#history li")) == 1
+    sign_in(browser, node, "bob")
+    assert "private" not in stored(browser)
+
+
+def test_signing_out_forgets_the_login_and_the_sql_in_every_tab(node, browser, directory):
+    browser.expect("401")
+    start_with_two_users(node, directory, "ui", "status", "query")
+    node.login, tabs = "bob:secret", [browser.driver.current_window_handle]
+    sign_in(browser, node, "eve")
+    browser.paste("SELECT 'private'")
+    browser.driver.switch_to.new_window()
+    wait_shown(browser.open(node), "user", "eve")
+    browser.paste("BEGIN; CREATE TABLE private(a)")
+    browser.id("sign-out").click()
+    for tab in browser.driver.current_window_handle, *tabs:
+        browser.driver.switch_to.window(tab)
+        wait_until(lambda: browser.driver.execute_script("return typeof Login === 'object' && Login.name === ''"), "a page without a login")
+        assert "private" not in stored(browser) + shown(browser, "results") and not shown(browser, "sign-out")
+        if tab not in tabs:
+            browser.driver.close()
+    wait_until(lambda: not listed(node), "the rollback")
+    sign_in(browser, node, "bob")
+
+
+def test_a_double_click_or_a_held_key_runs_a_write_once(node, browser):
+    node.start()
+    node.execute("CREATE TABLE acc AS SELECT 100 AS b")
+    browser.open(node).driver.execute_async_script("""const done = arguments[0];
+        const idle = () => new Promise(function check(resolve) { running ? setTimeout(check, 5, resolve) : resolve(); });
+        let now = 5000;
+        performance.now = () => now;
+        (async () => {
+            $('sql').value = 'UPDATE acc SET b = b - 10';
+            for (now of [5000, 5150, 7000]) { $('run').click(); await idle(); }
+            $('sql').dispatchEvent(new KeyboardEvent('keydown', {key: 'Enter', ctrlKey: true, repeat: true, bubbles: true}));
+            await idle();
+        })().then(done)""")
+    assert node.one("SELECT b FROM acc") == 80
+
+
+def choose_table(browser, name):
+    browser.id("tab-schema").click()
+    browser.wait(f"#schema-list button[data-name={name}]")
+    browser.driver.execute_script(f"document.querySelector('#schema-list button[data-name={name}]').click()")
+
+
+def test_a_select_never_reports_changed_rows(node, browser):
+    node.start()
+    browser.open(node).driver.execute_script("$('endpoint').value = 'execute'")
+    browser.paste("CREATE TABLE t(a); INSERT INTO t VALUES (1), (2)")
+    browser.paste("SELECT * FROM t")
+    assert "sent as a write" in shown(browser, "results") and "changed" not in shown(browser, "results")
+    choose_table(browser, "t")
+    browser.wait("#schema-detail .primary")[0].click()
+    assert len(browser.wait("#results tbody tr")) == 2
+
+
+def test_schema_shows_triggers_in_any_case_and_the_sql_of_a_broken_view(node, browser):
+    node.start()
+    node.execute("CREATE TABLE d(a)", "CREATE TRIGGER tr AFTER INSERT ON D BEGIN SELECT 1; END", "CREATE VIEW v AS SELECT * FROM gone")
+    choose_table(browser.open(node), "d")
+    wait_shown(browser, "schema-detail", "CREATE TRIGGER tr")
+    choose_table(browser, "v")
+    wait_shown(browser, "schema-detail", "SELECT * FROM gone")
+    wait_shown(browser, "alert", "no such table")
+
+
+def test_schema_shows_what_the_open_transaction_has_created(node, browser):
+    node.start()
+    browser.open(node).paste("BEGIN; CREATE TABLE t(fresh)")
+    choose_table(browser, "t")
+    wait_shown(browser, "schema-detail", "Columns", "fresh")
+    browser.press("tx-commit")
+    assert (browser.transaction(), node.one("SELECT count(*) FROM t")) == ("", 0)
+
+
+def test_a_limited_user_is_shown_what_that_user_may_read(node, browser, directory):
     browser.expect("40[13]")
     users = Path(directory, "users.json")
-    users.write_text(json.dumps([{"username": "eve", "password": "e", "perms": ["ui"]}, {"username": "bob", "password": "b", "perms": ["all"]},
-                                 {"username": "*", "perms": ["ready"]}]))
+    admin, eve = {"username": "admin", "password": "a", "perms": ["all"]}, {"username": "eve", "password": "e", "perms": ["ui", "query:mine"]}
+    users.write_text(json.dumps([admin, eve]))
+    node.login = "admin:a"
     node.start("-auth", str(users))
+    node.execute("CREATE TABLE forbidden(a)", "CREATE TABLE mine(a)")
     browser.driver.get(f"http://eve:e@127.0.0.1:{node.http}/console/")
-    wait_shown(browser, "not-seen", "permission status", "Log in as another")
-    browser.driver.get(f"http://bob:b@127.0.0.1:{node.http}/status")  # as the link's dialog does
-    browser.open(node)
-    wait_shown(browser, "user", "bob")
+    wait_shown(browser, "example", "FROM mine")
+    wait_shown(browser, "not-seen", "permission status")
+    assert shown(browser, "node-id") == shown(browser, "version") == "unknown" and shown(browser, "sign-out")
+    browser.id("tab-schema").click()
+    assert [b.text.split() for b in browser.wait("#schema-list button", 2)] == [["forbidden", "no", "access"], ["mine"]]
+    browser.id("tab-query").click()
+    browser.paste("SELECT * FROM forbidden")
+    browser.wait("#results .live input")[0].click()
+    wait_shown(browser, "results", "the query fails")
+
+
+def test_a_result_of_a_frozen_node_is_not_up_to_date(node, browser):
+    browser.expect("ERR_")
+    node.start()
+    browser.open(node).driver.execute_script("Live.SILENCE_MS = 2 ** 30")
+    browser.paste("SELECT 1")
+    browser.wait("#results .live input")[0].click()
+    wait_shown(browser, "results", "up to date")
+    node.freeze()
+    wait_shown(browser, "results", "not live")
+    node.wake()
+    wait_shown(browser, "results", "up to date")
+
+
+@pytest.mark.parametrize("theme", ["light", "dark"])
+def test_null_has_the_contrast_that_wcag_requires(node, browser, theme):
+    node.start()
+    browser.open(node).paste("SELECT NULL")
+    text, card, opacity = browser.driver.execute_script("""Theme.set(arguments[0]);
+        const [cell, card] = ['td.null', '.result'].map(css => getComputedStyle(document.querySelector(css)));
+        return [...[cell.color, card.backgroundColor].map(rgb => rgb.match(/\\d+/g).map(Number)), Number(cell.opacity)]""", theme)
+
+    def luminance(rgb):
+        return 0.05 + sum(weight * ((c / 255 + 0.055) / 1.055) ** 2.4 for weight, c in zip((0.2126, 0.7152, 0.0722), rgb, strict=True))
+    dark, light = sorted([luminance(card), luminance([opacity * t + (1 - opacity) * c for t, c in zip(text, card, strict=True)])])
+    assert light / dark >= 4.5
 
 
 def test_refresh_shows_the_chosen_table_as_it_is_now(node, browser):
