@@ -15,18 +15,21 @@ static bool csvmap_is_one_of(const char *word, size_t len, const char *const *wo
     return false;
 }
 
-/* By whole words. POINT, INTERVAL, DATE and BOOLEAN have a numeric affinity too, but commonly
- * hold text, as do arrays and ranges. */
+/* By whole words. POINT, INTERVAL and DATE have a numeric affinity too, but commonly
+ * hold text, as do arrays, ranges and vectors such as FLOAT32(3). */
 static void csvmap_classify(struct csvmap_column *column, const char *type)
 {
     static const char *const INTEGERS[] = {"INT",      "INTEGER", "TINYINT",   "SMALLINT",
                                            "BIGINT",   "UINT",    "MEDIUMINT", "LONGINT",
                                            "UNSIGNED", NULL};
-    static const char *const OTHERS[] = {"REAL",       "FLOAT",   "DOUBLE", "NUMERIC",
-                                         "NUMBER",     "DECIMAL", "DEC",    "MONEY",
-                                         "SMALLMONEY", NULL};
+    static const char *const OTHERS[] = {"REAL",       "FLOAT",   "DOUBLE",  "NUMERIC",
+                                         "NUMBER",     "DECIMAL", "DEC",     "MONEY",
+                                         "SMALLMONEY", "BOOL",    "BOOLEAN", NULL};
 
-    if (strchr(type, '[') || strstr(type, "ARRAY") || strstr(type, "RANGE")) return;
+    if (strchr(type, '[') || strstr(type, "ARRAY") || strstr(type, "RANGE") ||
+        (strncmp(type, "FLOAT", 5) == 0 && isdigit((unsigned char)type[5]) &&
+         strchr(type, '(')))
+        return;
     for (size_t len; *type; type += len ? len : 1) {
         len = strspn(type, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
         column->integer |= csvmap_is_one_of(type, len, INTEGERS);
@@ -51,6 +54,7 @@ bool csvmap_init(struct csvmap *map, const json_t *table_info)
         const json_t *column = json_array_get(table_info, i);
 
         map->columns[i].name = csvmap_text_at(column, 0);
+        map->columns[i].ignored = json_integer_value(json_array_get(column, 2)) != 0;
         csvmap_classify(&map->columns[i], csvmap_text_at(column, 1));
     }
     return map->columns != NULL;
@@ -96,13 +100,16 @@ struct csvmap_match csvmap_match(const struct csvmap *map, const json_t *record)
     bool seen[CSVMAP_COLUMNS_MAX] = {false};
 
     while (match.names > 0 && !*csvmap_text_at(record, match.names - 1)) match.names--;
-    for (size_t i = 0; i < match.names; i++) {
+    match.has_index = match.names > 0 && !*csvmap_text_at(record, 0) &&
+                      csvmap_find(map, "", 0) == map->n;
+    for (size_t i = match.has_index; i < match.names; i++) {
         const char *name = csvmap_text_at(record, i);
         size_t column = csvmap_find(map, name, strlen(name));
 
         if (column < map->n && !seen[column]) {
             seen[column] = true;
             match.known++;
+            match.has_ignored |= map->columns[column].ignored;
             match.reordered |= column != i;
         } else if (!match.unknown) {
             match.unknown = name;
@@ -113,9 +120,11 @@ struct csvmap_match csvmap_match(const struct csvmap *map, const json_t *record)
 
 void csvmap_select(struct csvmap *map, const json_t *header)
 {
-    size_t n = csvmap_match(map, header).names;
+    struct csvmap_match match = csvmap_match(map, header);
 
-    for (size_t i = 0; i < n; i++) {
+    if (match.has_index)
+        map->columns[map->n++] = (struct csvmap_column){.name = "", .ignored = true};
+    for (size_t i = 0; i < match.names; i++) {
         const char *name = csvmap_text_at(header, i);
         size_t from = csvmap_find(map, name, strlen(name));
         struct csvmap_column displaced = map->columns[i];
@@ -123,143 +132,14 @@ void csvmap_select(struct csvmap *map, const json_t *header)
         map->columns[i] = map->columns[from];
         map->columns[from] = displaced;
     }
-    map->n = n;
+    map->n = match.names;
 }
 
-/* Advance past at most max bytes of the set; returns how many there were. */
-static size_t csvmap_skip(const char **at, const char *end, const char *set, size_t max)
+void csvmap_drop_ignored(struct csvmap *map)
 {
     size_t n = 0;
 
-    for (; n < max && *at < end && **at && strchr(set, **at); n++) (*at)++;
-    return n;
-}
-
-bool csvmap_is_number(const char *text, size_t len)
-{
-    static const char DIGITS[] = "0123456789", SPACES[] = " \t\n\v\f\r";
-    const char *end = text + len;
-
-    csvmap_skip(&text, end, SPACES, len);
-    csvmap_skip(&text, end, "+-", 1);
-    size_t digits = csvmap_skip(&text, end, DIGITS, len);
-    if (csvmap_skip(&text, end, ".", 1)) digits += csvmap_skip(&text, end, DIGITS, len);
-    if (csvmap_skip(&text, end, "eE", 1)) {
-        csvmap_skip(&text, end, "+-", 1);
-        if (!csvmap_skip(&text, end, DIGITS, len)) return false;
-    }
-    csvmap_skip(&text, end, SPACES, len);
-    return digits > 0 && text == end;
-}
-
-/* Could the point in this number be a thousands separator, as in 1.500? */
-static bool csvmap_may_be_grouped(const char *text, size_t len)
-{
-    const char *end = text + len;
-
-    csvmap_skip(&text, end, " +-", len);
-    if (!csvmap_skip(&text, end, "123456789", 1)) return false;
-    csvmap_skip(&text, end, "0123456789", 2);
-    if (!csvmap_skip(&text, end, ".", 1)) return false;
-    size_t digits = csvmap_skip(&text, end, "0123456789", len);
-    csvmap_skip(&text, end, " ", len);
-    return digits == 3 && text == end;
-}
-
-/* Is this a number like 2,5 or 1.234,50? In 1,500 the comma may separate thousands. */
-static bool csvmap_has_decimal_comma(const char *text, size_t len)
-{
-    const char *end = text + len;
-
-    csvmap_skip(&text, end, " +-", len);
-    if (!csvmap_skip(&text, end, ".0123456789", len) || !csvmap_skip(&text, end, ",", 1))
-        return false;
-    size_t digits = csvmap_skip(&text, end, "0123456789", len);
-    csvmap_skip(&text, end, " ", len);
-    return digits > 0 && digits != 3 && text == end;
-}
-
-/* Is this text a number in another notation, as $4, 1,250 or 3 kg? Dates, times, words and
- * identifiers such as A-1 are not. */
-static bool csvmap_resembles_number(const char *text, size_t len)
-{
-    static const char DIGITS[] = "0123456789";
-    size_t first = strcspn(text, DIGITS);
-
-    if (first == len) return (unsigned char)*text >= 0x80; /* digits of another script */
-    if (isalpha((unsigned char)*text) && !strpbrk(text, " .,")) return false;
-    const char *rest =
-        text + first + strspn(text + first, "0123456789.,' \xc2\xa0\xe2\x80\xaf");
-
-    return !strpbrk(rest, DIGITS) || strchr("eE", *rest);
-}
-
-void csvmap_add_value(struct csvmap *map, size_t index, const char *text, size_t len,
-                      size_t line)
-{
-    if (index >= map->n) return;
-    struct csvmap_column *column = &map->columns[index];
-
-    map->has_decimal_commas |= csvmap_has_decimal_comma(text, len);
-    if (!column->numeric) return;
-    if (!csvmap_is_number(text, len)) {
-        csvmap_count(&column->text, line);
-        column->has_numbers |= csvmap_resembles_number(text, len);
-        return;
-    }
-    column->has_numbers = true;
-    if (csvmap_may_be_grouped(text, len)) {
-        csvmap_count(&column->grouped, line);
-        column->has_padded_fraction |= strchr(text, '.')[3] == '0';
-    } else if (strchr(text, '.')) {
-        column->has_decimal_point = true;
-    } else {
-        column->has_whole_numbers = true;
-    }
-}
-
-/* A program that writes 12.000 for twelve also writes 950.000, and not 950. */
-static bool csvmap_has_thousands(const struct csvmap_column *c, bool has_decimal_commas)
-{
-    return c->grouped.count > 0 && !c->has_decimal_point &&
-           (c->integer || has_decimal_commas ||
-            (c->has_padded_fraction && c->has_whole_numbers));
-}
-
-enum err csvmap_check_numbers(const struct csvmap *map, char separator, struct why *why)
-{
-    for (size_t i = 0; i < map->n; i++) {
-        const struct csvmap_column *c = &map->columns[i];
-
-        if (c->text.count > 0 && c->has_numbers)
-            return why_set(why, ERR_INVALID,
-                           "line %zu has text for the numeric column \"%.40s\"; write "
-                           "numbers like 1234.5, name a word for missing ones with "
-                           ".nullvalue, or store the text with --as-is",
-                           c->text.first_line, c->name);
-        if (csvmap_has_thousands(c, map->has_decimal_commas && separator != ','))
-            return why_set(why, ERR_INVALID,
-                           "line %zu has a number like 1.500 for the column \"%.40s\", "
-                           "whose point may separate thousands; write 1500, or use "
-                           "--as-is if it is a decimal point",
-                           c->grouped.first_line, c->name);
-    }
-    return ERR_OK;
-}
-
-bool csvmap_is_total(const char *text, size_t len)
-{
-    static const char *const LABELS[] = {"total",  "totals", "subtotal", "grand total",
-                                         "sum",    "summe",  "gesamt",   "somme",
-                                         "totale", "totaal"};
-
-    len -= len > 0 && text[len - 1] == ':';
-    for (size_t i = 0; len > 0 && i < sizeof LABELS / sizeof *LABELS; i++)
-        if (csvmap_is_similar(LABELS[i], text, len)) return true;
-    return false;
-}
-
-void csvmap_count(struct csvmap_tally *tally, size_t line)
-{
-    if (tally->count++ == 0) tally->first_line = line;
+    for (size_t i = 0; i < map->n; i++)
+        if (!map->columns[i].ignored) map->columns[n++] = map->columns[i];
+    map->n = n;
 }

@@ -505,52 +505,63 @@ static void render_append_csv_field(struct table *t, const char *text, size_t le
         buf_append(out, text, len);
 }
 
-/* Readers skip a blank line, and .import refuses a last row of bare separators. So such a row,
- * which began at `start`, ends with a quoted field. */
-static void render_quote_empty_row(struct table *t, size_t column, size_t start,
-                                   bool is_last)
+/* Readers skip a blank line, and .import a row of bare separators. So such a row, which began at
+ * `start`, ends with a quoted field. */
+static void render_quote_empty_row(struct table *t, size_t column, size_t start)
 {
-    if (column + 1 == t->n_columns && (column == 0 || is_last) &&
+    if (column + 1 == t->n_columns &&
         t->out->len - start == column * strlen(render_separator(t->style)))
         buf_append_str(t->out, "\"\"");
+}
+
+static bool render_cell_is(const struct buf *cell, const char *word)
+{
+    return cell->len == strlen(word) &&
+           (cell->len == 0 || memcmp(cell->data, word, cell->len) == 0);
+}
+
+/* A quoted header tells .import that a bare NULL is no text. */
+static bool render_quotes_header(const struct table *t)
+{
+    for (size_t r = 0; t->style->to_file && !t->style->null_text && r < t->n_rows; r++)
+        for (size_t c = 0; c < t->n_columns; c++)
+            if (json_is_null(render_table_at(t, r, c))) return true;
+    return false;
 }
 
 static void render_table_csv(struct table *t)
 {
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
+    const bool quotes_header = render_quotes_header(t);
 
     for (size_t c = 0; c < t->n_columns && !t->style->no_headers; c++) {
         render_append_csv_field(t, render_column_name(t, c),
-                                strlen(render_column_name(t, c)), false);
+                                strlen(render_column_name(t, c)), quotes_header);
         render_end_field(t, c);
     }
     for (size_t r = 0; r < t->n_rows; r++) {
         for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
             const struct buf *cell = render_table_cell(t, r, c, null_text);
             const json_t *value = render_table_at(t, r, c);
-            /* What reads like NULL is no NULL. */
-            bool alike =
-                cell->len == strlen(null_text) &&
-                (cell->len == 0 || memcmp(cell->data, null_text, cell->len) == 0);
-            alike |=
-                cell->len == 4 && memcmp(cell->data, "NULL", 4) == 0; /* to .import */
+            /* Without quotes, .import would take these for NULL, or for a repeated header. */
+            bool alike = render_cell_is(cell, null_text) ||
+                         render_cell_is(cell, "NULL") || render_cell_is(cell, "\\N") ||
+                         (t->style->to_file &&
+                          (render_cell_is(cell, "NA") ||
+                           (c == 0 && render_cell_is(cell, render_column_name(t, c)))));
+
             if (json_is_string(value) || (value && !json_is_null(value)))
                 render_append_csv_field(t, (const char *)cell->data, cell->len, alike);
             else
                 buf_append(t->out, cell->data, cell->len);
-            /* .import reads a quoted field as text, so NULLs keep their separators. */
-            if (c == 0 || json_is_string(value))
-                render_quote_empty_row(t, c, start, r + 1 == t->n_rows);
+            render_quote_empty_row(t, c, start);
             render_end_field(t, c);
         }
     }
 }
 
-/* Would a spreadsheet evaluate this value as a formula? */
-static bool render_is_formula(const json_t *value)
+bool render_is_formula(const char *text)
 {
-    const char *text = json_string_value(value);
-
     if (text) text += strspn(text, " \t\r\n");
     return text && *text && strchr("=+-@", *text);
 }
@@ -560,12 +571,15 @@ static void render_table_spreadsheet(struct table *t)
     for (size_t r = t->style->no_headers; r <= t->n_rows; r++) {
         for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
             buf_clear(&t->cell);
-            if (render_is_formula(r == 0 ? json_array_get(t->columns, c)
-                                         : render_table_at(t, r - 1, c)))
+            if (render_is_formula(json_string_value(r == 0
+                                                        ? json_array_get(t->columns, c)
+                                                        : render_table_at(t, r - 1, c))))
                 buf_append_u8(&t->cell, '\'');
             render_add_name_or_cell(t, r, c, "");
-            render_append_csv_field(t, (const char *)t->cell.data, t->cell.len, false);
-            render_quote_empty_row(t, c, start, r == t->n_rows);
+            render_append_csv_field(t, (const char *)t->cell.data, t->cell.len,
+                                    render_cell_is(&t->cell, "NULL") ||
+                                        render_cell_is(&t->cell, "\\N"));
+            render_quote_empty_row(t, c, start);
             render_end_field(t, c);
         }
     }

@@ -38,6 +38,7 @@ struct render_style {
     enum render_mode mode;
     bool no_headers;
     bool headers_said; /* else list, insert and html have none, as in the sqlite3 shell */
+    bool to_file;      /* which .import may read later */
     bool exact;        /* the server tells 1.0 from 1: so does the table */
     const char *null_text;     /* for NULL, but in JSON; NULL = what the mode has */
     const char *table_name;    /* of mode insert */
@@ -46,6 +47,9 @@ struct render_style {
     char separator[RENDER_SEPARATOR_MAX];
     char row_separator[RENDER_SEPARATOR_MAX]; /* empty: a newline */
 };
+
+/* Would a spreadsheet evaluate this text as a formula? It may be NULL. */
+bool render_is_formula(const char *text);
 
 /* Append the table of one result: columns is an array of names, values an array of rows,
  * which may be NULL.  A row shorter than columns counts as filled with NULL. */

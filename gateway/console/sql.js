@@ -207,9 +207,11 @@ function toCsv(columns, rows) {
   const field = v => {
     if (v === null) return 'NULL';
     const s = Array.isArray(v) ? hex(v) : String(v);
-    return /[",\r\n]|^NULL$|^sep=|^\s/.test(s) ? '"' + s.replaceAll('"', '""') + '"' : s;
+    return /[",\r\n]|^(?:NULL|NA|\\N)$|^sep=|^\s/.test(s) ? quoteName(s) : s;
   };
-  return [columns, ...rows].map(r => csvLine(r.map(field))).join('');
+  // A quoted header tells .import that a bare NULL is no text.
+  const header = columns.map(rows.some(r => r.includes(null)) ? quoteName : field);
+  return [header, ...rows.map(r => r.map(field))].map(csvLine).join('');
 }
 
 /* CSV for spreadsheets: a byte-order mark, empty cells for NULL, and an apostrophe before text that would be a formula. */

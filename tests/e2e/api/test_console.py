@@ -66,7 +66,7 @@ def by_console(expression, value):
 
 @pytest.mark.exhaustive
 def test_csv_has_null_as_the_shell_reads_it():
-    assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == 'a\r\nNULL\r\n"NULL"\r\n""\r\n"sep=;"\r\n'
+    assert by_console("toCsv(['a'], it)", [[None], ["NULL"], [""], ["sep=;"]]) == '"a"\r\nNULL\r\n"NULL"\r\n""\r\n"sep=;"\r\n'
 
 
 @pytest.mark.exhaustive
@@ -275,7 +275,7 @@ def test_default_csv_has_no_formulas_and_exact_csv_is_unchanged(node, browser):
     [card] = browser.run("SELECT '=1+1' AS [=a], '@A1' b, 'é;=1' c, -1.0 d, '-1' e, NULL f")
     buttons = {button.text: button for button in browser.all("header button", card)}
     for label, name, expected in [("CSV", "result.csv", "\ufeff'=a,b,c,d,e,f\n'=1+1,'@A1,\"é;=1\",-1.0,'-1,\n"),
-                                  ("Exact CSV", "result-exact.csv", "=a,b,c,d,e,f\n=1+1,@A1,é;=1,-1.0,-1,NULL\n")]:
+                                  ("Exact CSV", "result-exact.csv", '"=a","b","c","d","e","f"\n=1+1,@A1,é;=1,-1.0,-1,NULL\n')]:
         path = os.path.join(browser.downloads, name)
         if os.path.exists(path):
             os.remove(path)

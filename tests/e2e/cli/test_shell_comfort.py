@@ -175,7 +175,7 @@ def test_import_names_the_column_at_fault(server, tmp_path):
 
 def test_import_refuses_thousands_points_with_any_separator(server, tmp_path):
     server.execute("CREATE TABLE t(stock INTEGER, price REAL)")
-    for text in "stock\tprice\n1.500\t2\n", "stock;price\n1.500 ;1\n", "1.500,2\n":
+    for text in "stock\tprice\n1.500\t2\n", "stock;price\n1.500 ;1\n":
         (tmp_path / "f.csv").write_text(text)
         done = shell(*server.address, f".import {tmp_path}/f.csv t")
         assert done.returncode == 1 and 'like 1.500 for the column "stock"' in done.stderr, text

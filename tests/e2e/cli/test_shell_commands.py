@@ -195,7 +195,7 @@ def test_import_takes_a_value_full_of_quotes(server, tmp_path):
 def test_an_import_takes_little_more_than_its_file(fake, tmp_path):
     """The server keeps the request in memory."""
     (tmp_path / "a.csv").write_text("a,b,c,d,e,f,g,h,i,j\n" + "10,20,30,40,50,60,70,80,90,100\n" * 20000)
-    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%20FROM%20pragma_table_info%28%27t%27%29"):
+    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"):
                    results({"columns": ["name"], "types": ["text"]}),
                    ("POST", "/db/execute?transaction"): (413, "request body too large")})
     assert commands(server, f".import {tmp_path}/a.csv t") == (

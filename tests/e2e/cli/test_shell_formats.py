@@ -44,29 +44,17 @@ def test_import_refusal_names_the_cause(server, tmp_path):
         assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
 
 
-def test_import_refuses_numbers_that_a_column_would_misread(server, tmp_path):
-    for content, cause in [
-        ("name;unit_price\na;-1.5e3\nb;12,50\n", 'line 3 has text for the numeric column "unit_price"'),
-        ('name,unit_price\ntea,"1,250.00"\n', "line 2 has text"), ("name,unit_price\ntea,$4.50\n", "line 2 has text"),
-        ("name,unit_price\ntea,n/a\nrye,2\n", ".nullvalue"), ("name;unit_price\na;950\nb;12.000\n", "like 1.500"),
-        ("id;name\n1.000;tea\n", 'like 1.500 for the column "id"'),
-        ("name;unit_price\n2,5;1.500\n", 'like 1.500 for the column "unit_price"'),
-    ]:
-        out = run_import(server, tmp_path / "f", content)
-        assert cause in out and server.query("SELECT * FROM t") == [], (content, out)
-
-
 def test_import_reads_numbers_that_are_not_ambiguous(server, tmp_path):
     server.execute("CREATE TABLE u(price DECIMAL(9,3), n INT8, at POINT, every INTERVAL)")
-    (tmp_path / "f").write_text('1.125;12.000;1 2;1 day\n;0.000;;\n ;;;\n')
+    (tmp_path / "f").write_text('1.125;12.000;1 2;1 day\n;0.000;;\n')
     assert shell(*server.address, f".import {tmp_path}/f u").stderr == ""
-    assert server.query("SELECT * FROM u") == [[1.125, 12, "1 2", "1 day"], [None, 0, "", ""], [None, None, "", ""]]
+    assert server.query("SELECT * FROM u") == [[1.125, 12, "1 2", "1 day"], [None, 0, "", ""]]
 
 
-def test_import_keeps_text_that_is_no_misread_number(server, tmp_path):
+def test_import_stores_text_in_a_numeric_column_if_told(server, tmp_path):
     server.execute("CREATE TABLE u(day NUMERIC, ok INTEGER, code INT, n BIG INT, note TEXT, w REAL)")
     (tmp_path / "f").write_text('2024-01-02,true,A-1,"NA","1,2",1.250\n')
-    assert shell(*server.address, ".nullvalue NA", f".import --skip 0 {tmp_path}/f u").stderr == ""
+    assert shell(*server.address, ".nullvalue NA", f".import --as-is --skip 0 {tmp_path}/f u").stderr == ""
     assert server.query("SELECT * FROM u") == [["2024-01-02", "true", "A-1", None, "1,2", 1.25]]
     (tmp_path / "f").write_text("n,code\n$4,1\n")
     assert 'numeric column "n"' in shell(*server.address, f".import {tmp_path}/f u").stderr
@@ -75,11 +63,9 @@ def test_import_keeps_text_that_is_no_misread_number(server, tmp_path):
 
 
 NOT_DATA = [
-    ("Prices,\nname,n\ntea,1\n", "--skip 1"), ("Prices,,\n,,\na,b,c\n1,2,3\n", "--skip 2"),
-    ("a,b\n1,2\na,b\n", "line 3 repeats the header"), ("a,b\n1,2\n,\n", "line 3 and all after it have only separators"),
-    ("a, b\n1, x\n", "a space after each separator"), ("a,b\nx,1\ny,2.5\nTotal,3.5\n", "line 4 is the total"),
+    ("Prices,\nname,n\ntea,1\n", "--skip 1"), ("Prices,,\n,,\na,b,c\n1,2,3\n", "--skip 1"), ("a,b\nx,1\ny,2.5\nTotal,3.5\n", "line 4 is the total"),
     ("a,b\nx,1\ny,2\nSumme:,3\n", "line 4 is the total"), ("a,b\nx,1\ny,2\n,3\n", "line 4 is the total"),
-    ("a,b,c\nx,x,1\ny,y,2\n,Total,3\n", "line 4 is the total"), ("a,b\n,kg\nx,1\ny,2\n", "line 2 seems to hold units")]
+    ("a,b,c\nx,x,1\ny,y,2\n,Total,3\n", "line 4 is the total")]
 
 
 def test_import_refuses_rows_that_are_not_data_unless_told(server, tmp_path):
@@ -94,7 +80,7 @@ def test_import_keeps_rows_that_only_resemble_those(server, tmp_path):
     for content, rows in [
         ("a,b\nShell,1\nTotal,7\n", [["Shell", "1"], ["Total", "7"]]), (",a\n0,x\n", [["0", "x"]]), ('a,b\n"",""\n', [["", ""]]),
         ("a,b\n1, x\n2,y\n", [["1", " x"], ["2", "y"]]), ("a,b,\n1,x,\n", [["1", "x"]]), ("a,b,\n1,x,\n2,y,z\n", [["1", "x", ""], ["2", "y", "z"]]),
-        ("a,,c\nx,y,z\n", [["x", "y", "z"]]), ("a,b\nx,5\nTotal,5\n", [["x", "5"], ["Total", "5"]]), ("a,b\n,\n1,2\n", [["", ""], ["1", "2"]]),
+        ("a,,c\nx,y,z\n", [["x", "y", "z"]]), ("a,b\nx,5\nTotal,5\n", [["x", "5"], ["Total", "5"]]),
         ("a,b\n,x\n1,y\n2,z\n", [["", "x"], ["1", "y"], ["2", "z"]]),
     ]:
         out = run_import(server, tmp_path / "f", content, table="new")
@@ -114,7 +100,7 @@ def test_import_shows_progress_on_a_terminal(fake, terminal, tmp_path):
         seen.wait(PATIENCE)
         return results({}, {}, {"rows_affected": 1})
 
-    columns = "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%20FROM%20pragma_table_info%28%27t%27%29"
+    columns = "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"
     (tmp_path / "f").write_text("a,b\n1,2\n")
     t = terminal(fake({("GET", columns): results({}), ("POST", "/db/execute?transaction"): stall}), f".import {tmp_path}/f t")
     t.expect("sent, waiting for the node")
@@ -183,11 +169,6 @@ def test_blob_output_warns_and_the_script_continues(server, tmp_path):
 def test_import_takes_doubled_carriage_returns(server, tmp_path):
     run_import(server, tmp_path / "f", 'a,b\r\r\n1,tea\r\r\n2,"rye\r"\r\r\n', table="new")
     assert server.query("SELECT b FROM new") == [["tea"], ["rye\r"]]
-
-
-def test_import_refuses_concatenated_files_with_byte_order_marks(server, tmp_path):
-    for table in "t", "new":
-        assert "repeats the header" in run_import(server, tmp_path / "f", '\ufeff"name",unit_price\ntea,1\n' * 2, table=table)
 
 
 def test_file_option_converts_utf16(server, tmp_path):

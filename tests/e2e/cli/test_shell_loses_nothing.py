@@ -546,8 +546,8 @@ def test_who_may_only_read_can_read(node, tmp_path):
     done = shell(address, "-u", "eve:s", ".mode csv", "SELECT 1 AS n", "BEGIN; SELECT 2 AS n; COMMIT",
                  "BEGIN; SELECT 3 AS n; ROLLBACK", "PRAGMA user_version")
     assert (done.returncode, done.stdout) == (0, "n\n1\nn\n2\nn\n3\nuser_version\n0\n")
-    done = shell(address, "-u", "eve:s", "CREATE TABLE t(a)")
-    assert done.returncode == 1 and "the user may not do this" in done.stderr
+    done = shell(address, "-u", "eve:s", "CREATE TEMP TABLE t(a)")
+    assert done.returncode == 1 and "also to TEMP tables, need execute" in done.stderr
     for statement in ("SELECT 1", ".tables", ".status"):
         done = shell(address, statement)
         assert done.returncode == 1 and "log in with rqlite -u name:password" in done.stderr

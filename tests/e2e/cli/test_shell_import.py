@@ -1,0 +1,102 @@
+""".import of files as other programs and the shell itself write them. The column's type decides."""
+import pytest
+import test_shell
+from test_shell import commands, shell
+
+server = test_shell.server
+
+HEADER = "name,qty,price\n"
+PEN = ["pen", 3, 1.5]
+
+
+@pytest.fixture
+def load(server, tmp_path):
+    """Imports into a new, empty table. Returns its rows, or the error."""
+    def run(content, *setup, columns="name TEXT, qty INTEGER, price REAL", options=""):
+        (tmp_path / "f").write_text(content, encoding="utf-8", newline="")
+        server.execute("DROP TABLE IF EXISTS t", *[f"CREATE TABLE t({columns})"] * bool(columns))
+        done = shell(*server.address, *setup, f".import {options} {tmp_path}/f t")
+        if done.returncode == 0:
+            assert done.stderr == "", content
+            return server.query("SELECT * FROM t")
+        assert "nothing was imported" in done.stderr and (not columns or server.query("SELECT * FROM t") == []), content
+        return done.stderr
+    return run
+
+
+def test_lines_and_fields_that_are_no_data_are_skipped(load):
+    for content in (HEADER + "pen,3,1.5\n,,\n,,", ",,\n" + HEADER + ",,\r\npen,3,1.5\n", ",name,qty,price\n0,pen,3,1.5\n",
+                    '"","price","name","qty"\n"1",1.5,"pen",3\n', "qty, name, price\n3, pen, 1.5\n", '"qty", "name", "price"\n3, "pen", 1.5\n',
+                    "pen, 3, 1.5\n", HEADER * 2 + "pen,3,1.5\n" + HEADER, f"\ufeff{HEADER}pen,3,1.5\n\ufeff{HEADER}"):
+        assert load(content) == [PEN], content
+    assert load("a, b\nAnn, Rome\n,\na, b\nBob,  Oslo\n", columns=None) == [["Ann", "Rome"], ["Bob", " Oslo"]]
+    assert load(",name\n7,pen\n", columns="id INTEGER PRIMARY KEY, name") == [[7, "pen"]]
+    assert "line 5 has text" in load(HEADER + ",,\n" + HEADER + "pen,3,1.5\npen,x,1\n")
+
+
+def test_numbers_are_read_in_the_notation_of_their_file(load):
+    for content, rows in [
+        ("name;qty;price\r\npen;3;1,5\r\n", [PEN]), (HEADER + "pen,3.000,1.500\n", [PEN]), ("pen\t3\t1,5\n", [PEN]),
+        (HEADER + "a,1,1.250\nb,1,0\nc,1,3.125\n", [["a", 1, 1.25], ["b", 1, 0], ["c", 1, 3.125]]),
+        ("a;1.500;1.234,5\nb;-2;1,125\n", [["a", 1500, 1234.5], ["b", -2, 1.125]]), ("a;1;1.125\nb;1;2.5\n", [["a", 1, 1.125], ["b", 1, 2.5]]),
+        ('a,"1,500","1,234.5"\n', [["a", 1500, 1234.5]]), ("a;\u22121\u202f500;1,5E+03\n", [["a", -1500, 1500]]),
+        ("a,9223372036854775807, -.5e1\n", [["a", 2**63 - 1, -5]]),
+    ]:
+        assert load(content) == rows, content
+    for content in "a;1;1.500\n", 'a,1,"1,500"\n', "a\t1.500\t2\n", "a;1.500;1.5\nb;1;2,5\n":
+        assert "line 1 has a number like 1" in load(content), content
+    for text in "$4", "3 kg", "1.2.3", "1e", "12 34", "-", "0x10", "1\0":
+        assert 'line 2 has text for the numeric column "price"' in load(f"{HEADER}pen,3,{text}\n"), text
+
+
+def test_words_for_missing_values_and_booleans(load):
+    words = "NA", "NaN", "null", "\\N", '""', "#N/A"
+    assert load(HEADER + "".join(f"pen,{word},{word}\n" for word in words)) == [["pen", None, None]] * len(words)
+    assert load("true,true,FALSE\nt,t,f\nWAHR,WAHR,FALSCH\n", columns="a TEXT, b INT, c BOOLEAN") == [[a, 1, 0] for a in ("true", "t", "WAHR")]
+
+
+def test_text_stays_text_unless_the_file_shows_how_it_writes_null(load):
+    assert load(HEADER + 'NA,1,1\nnull,1,1\n"NULL",1,1\n"\\N",1,1\n') == [[name, 1, 1] for name in ("NA", "null", "NULL", "\\N")]
+    assert load('"name","qty","price"\nNA,1,1\nNULL,1,1\n"NA",1,1\n') == [[name, 1, 1] for name in (None, None, "NA")]
+    assert load("\\N\t1\t1\n") == [[None, 1, 1]]
+    assert load(HEADER + "NULL,1,1\npen,NULL,1\n") == [[None, 1, 1], ["pen", None, 1]]
+    ambiguous = HEADER + "NULL,1,1\n"
+    assert "line 2 has NULL without quotes" in load(ambiguous)
+    assert load(ambiguous, ".nullvalue '\\N'") == [["NULL", 1, 1]]
+    assert load(ambiguous, ".nullvalue NULL") == load(ambiguous, ".mode csv") == [[None, 1, 1]]
+    assert load('"[0.5,0.25]",2024-01-02\n', columns="v FLOAT32(2), day DATE") == [["[0.5,0.25]", "2024-01-02T00:00:00Z"]]
+
+
+def test_only_a_row_of_sums_is_a_total(load):
+    for rest, line in [("pen,6,1.5\nink,10,9.25\nAll items,16,10.75\n,,\n", 4), ("pen,1,1\nink,2,2\nTotal,3,\n", 4),
+                       ("pen,1,1\nink,2,2\nSubtotal,3,3\ncap,1,1\n", 4), ("a,1,0.33\nb,1,0.33\nc,1,0.33\n,3,1.00\n", 5)]:
+        assert f"line {line} is the total" in load(HEADER + rest), rest
+    for rest in ("Shell,1,61.2\nBP,0,33.9\nTotal,1,58.4\nEni,1,14\n", "a,1,1.5\nb,2,3\nc,3,4.5\n", "a,1,\nb,1,\nc,2,\n",
+                 "pen,6,1.5\nink,10,9.25\ncap,16,10.75\nnib,1,1\n"):
+        assert len(load(HEADER + rest)) == rest.count("\n"), rest
+    assert load("id,a,b\n1,1,5\n2,2,7\n,3,9\n", columns="id INTEGER PRIMARY KEY, a, b")[-1] == [3, "3", "9"]
+    assert len(load("manager,name,room\n,Ann,Penthouse\nAnn,Bob,12\nAnn,Cy,14\n", columns=None)) == 3
+
+
+def test_comments_and_titles_before_the_header_are_named(load):
+    content = "# Export\n# Shop\n" + HEADER + "pen,3,1.5\n"
+    assert "comments; use .import --skip 2" in load(content, columns=None)
+    assert "use .import --skip 2" in load("Report,of,2024 sales\n" + HEADER + "pen,3,1.5\n")
+    assert load(content, columns=None, options="--skip 2") == [["pen", "3", "1.5"]]
+
+
+@pytest.mark.parametrize("mode", ["csv", "csv\n.headers off", "csv\n.separator ;", "spreadsheet", "tabs", "list\n.headers on"])
+def test_each_export_of_the_shell_imports(server, tmp_path, mode):
+    columns = "(name TEXT, twice AS (2 * qty), qty INTEGER, price REAL, ok BOOLEAN)"
+    server.execute("CREATE TABLE t" + columns, "CREATE TABLE u" + columns, "CREATE TABLE v" + columns,
+                   "INSERT INTO t VALUES ('', NULL, NULL, NULL), ('NA', 1, 1.125, 1), ('=1+1', -2, 9e999, 0), (' x', 1000, 0.5, 1)")
+    if mode.startswith("csv"):
+        server.execute("INSERT INTO t VALUES (NULL, 1, 1, 1), ('\\N', 1, 1, 1)")
+    out = commands(server, f".mode {mode}", ".once f", "SELECT * FROM t;", ".import f u", cwd=tmp_path)
+    rows = "SELECT quote(name), twice, qty, quote(price), quote(ok) FROM "
+    assert server.query(rows + "u") == server.query(rows + "t"), out
+    if mode == "csv":  # in another run, which does not know the mode
+        server.execute("DELETE FROM t WHERE qty IS NULL")
+        commands(server, ".mode csv", ".once f", "SELECT * FROM t;", cwd=tmp_path)
+        out = commands(server, ".import f v", cwd=tmp_path)
+        assert server.query(rows + "v") == server.query(rows + "t"), out
