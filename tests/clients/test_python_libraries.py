@@ -1,6 +1,8 @@
 """SQLAlchemy's ORM, Alembic and pandas on the Python client."""
 import asyncio
 import runpy
+import subprocess
+import sys
 
 import pandas
 import pytest
@@ -10,6 +12,7 @@ from alembic import command
 from alembic.config import Config
 from alembic.migration import MigrationContext
 from alembic.operations import Operations
+from conftest import PATIENCE, die_with_us
 from driver_fixtures import hosts, start_secure
 from sqlalchemy import orm
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -56,11 +59,16 @@ def test_async_engine(engine, account):
     asyncio.run(main())
 
 
-def test_alembic_generates_upgrades_and_downgrades(engine, tmp_path):
+def alembic_project(engine, tmp_path, metadata):
     command.init(Config(tmp_path / "alembic.ini"), str(tmp_path / "migrations"))
-    config, env = Config(tmp_path / "alembic.ini", attributes={"metadata": Base.metadata}), tmp_path / "migrations/env.py"
+    config, env = Config(tmp_path / "alembic.ini", attributes={"metadata": metadata}), tmp_path / "migrations/env.py"
     config.set_main_option("sqlalchemy.url", str(engine.url).replace("%", "%%"))
     env.write_text(env.read_text().replace("target_metadata = None", "target_metadata = config.attributes['metadata']"))
+    return config
+
+
+def test_alembic_generates_upgrades_and_downgrades(engine, tmp_path):
+    config = alembic_project(engine, tmp_path, Base.metadata)
     command.revision(config, autogenerate=True)
     command.upgrade(config, "head")
     command.check(config)
@@ -78,6 +86,79 @@ def test_alembic_table_rebuild_keeps_child_rows(engine, account, node):
         with op.batch_alter_table("account") as batch:
             batch.alter_column("balance", type_=sa.Text)
     assert node.query("SELECT balance FROM account, card") == [["100"]]
+
+
+def secure_url(node, directory):
+    return f"rqlited://all:p%40ss@{start_secure(node, directory)}"
+
+
+@pytest.mark.filterwarnings("error::sqlalchemy.exc.SAWarning")
+@pytest.mark.parametrize("type_name", ["F32_BLOB(2)", "FLOAT32(2)"])
+def test_alembic_table_rebuild_keeps_a_vector_column_and_its_indexes(node, directory, type_name):
+    engine = sa.create_engine(secure_url(node, directory))
+    node.execute(f"CREATE TABLE doc(id INTEGER PRIMARY KEY, title TEXT UNIQUE, embedding {type_name}, weight FLOAT32)",
+                 "CREATE INDEX by_angle ON DOC (libsql_vector_idx(embedding))", "CREATE INDEX by_weight ON doc (weight)",
+                 """CREATE INDEX near ON doc (libsql_vector_idx("embedding", 'metric=l2')) WHERE title NOT IN (':draft')""",
+                 "INSERT INTO doc VALUES (1, 'a', vector32('[9, 0]'), 1), (2, 'b', vector32('[1, 1]'), 1), (3, ':draft', '[1, 0.5]', 1)")
+    with engine.begin() as connection, Operations(MigrationContext.configure(connection)).batch_alter_table("doc") as batch:
+        batch.alter_column("title", nullable=False)
+    assert node.query("""SELECT type, "notnull" FROM pragma_table_info('doc') WHERE cid""") == [["TEXT", 1], [type_name, 0], ["REAL", 0]]
+    assert [node.one(f"SELECT id FROM vector_top_k('{index}', '[1, 0]', 1)") for index in ("by_angle", "near")] == [1, 2]
+    assert [index["name"] for index in sa.inspect(engine).get_indexes("doc")] == ["by_angle", "by_weight", "near"]
+    engine.dispose()
+
+
+@pytest.mark.filterwarnings("ignore:.*expression-based index")
+def test_alembic_generates_a_table_with_vectors(engine, node, tmp_path):
+    doc = sa.Table("doc", sa.MetaData(), sa.Column("id", sa.Integer, primary_key=True), sa.Column("v", rqlited.sqlalchemy.Vector(2)),
+                   sa.Index("near", sa.text("libsql_vector_idx(v)")))
+    config = alembic_project(engine, tmp_path, doc.metadata)
+    template = tmp_path / "migrations/script.py.mako"
+    template.write_text(template.read_text().replace("import sqlalchemy as sa", "import sqlalchemy as sa\nimport rqlited.sqlalchemy"))
+    command.revision(config, autogenerate=True)
+    command.upgrade(config, "head")
+    with engine.begin() as connection:
+        Operations(MigrationContext.configure(connection)).create_index("near", "doc", [sa.text("libsql_vector_idx(v)")])
+    command.check(config)
+    with engine.begin() as connection:
+        connection.execute(doc.insert(), [{"v": v} for v in ([0, 1], pandas.Series([1, 0.5]).to_numpy(), "[-1, 0]", None)])
+        assert connection.scalars(sa.select(doc.c.v)).all() == [[0, 1], [1, 0.5], [-1, 0], None]
+    assert node.one("SELECT id FROM vector_top_k('near', '[1, 0]', 1)") == 2
+
+
+def test_begin_follows_reads_but_not_writes(engine, account):
+    with engine.connect() as connection:
+        for sql in "SELECT * FROM account", "BEGIN IMMEDIATE", "DELETE FROM account":
+            connection.exec_driver_sql(sql)
+        connection.rollback()
+        connection.exec_driver_sql("DELETE FROM account")
+        with pytest.raises(sa.exc.OperationalError, match="within a transaction"):
+            connection.exec_driver_sql("BEGIN")
+        connection.rollback()
+        assert connection.exec_driver_sql("SELECT count(*) FROM account").scalar() == 1
+
+
+@pytest.mark.filterwarnings("ignore:The ``noload`` loader")
+def test_a_celery_worker_runs_each_task_once(node, directory, tmp_path):
+    url = secure_url(node, directory)
+    (tmp_path / "tasks.py").write_text(f"""
+import celery
+import rqlited.sqlalchemy  # pip has not installed it here
+app = celery.Celery("tasks", broker={"sqla+" + url!r}, backend={"db+" + url!r})
+@app.task(name="double")
+def double(n):
+    with open("runs", "a") as runs:
+        print(n, file=runs)
+    return 2 * n
+""")
+    double = runpy.run_path(str(tmp_path / "tasks.py"))["double"]
+    results = [double.delay(n) for n in range(6)]
+    with subprocess.Popen([sys.executable, "-m", "celery", "-A", "tasks", "worker", "-c", "2"], cwd=tmp_path, preexec_fn=die_with_us) as worker:
+        try:
+            assert [result.get(timeout=PATIENCE, interval=0.1) for result in results] == [2 * n for n in range(6)]
+        finally:
+            worker.terminate()
+    assert sorted((tmp_path / "runs").read_text().split()) == list("012345")
 
 
 @pytest.mark.filterwarnings("ignore:pandas only supports")

@@ -19,6 +19,9 @@ from ._values import Parameters
 if int(__version__.split(".")[0]) < 2:
     raise ImportError(f"the dialect rqlited:// needs SQLAlchemy 2.0 or later, but {__version__} is installed; upgrade it")
 
+from . import _vectors  # it needs 2.0
+from ._vectors import Vector
+
 
 class _Compiler(SQLiteCompiler):
     def for_update_clause(self, select: Any, **_: Any) -> str:
@@ -64,6 +67,7 @@ class Dialect(SQLiteDialect):
     driver = "rqlited"
     default_paramstyle = "qmark"
     execution_ctx_cls = _ExecutionContext
+    ischema_names = {**SQLiteDialect.ischema_names, "F32_BLOB": Vector, "FLOAT32": _vectors.float32}
     returns_native_bytes = True
     statement_compiler = _Compiler
     supports_server_side_cursors = True
@@ -91,6 +95,17 @@ class Dialect(SQLiteDialect):
         hosts = [f"{name}:{url.port}" if url.port else name for name in names]
         hosts += util.to_list(options.pop("host", []))
         return [hosts or "localhost"], options
+
+    def get_indexes(self, connection: Any, table_name: str, schema: str | None = None, **options: Any) -> Any:
+        """SQLAlchemy skips indexes on expressions, so a table rebuild would drop those on vectors."""
+        indexes = super().get_indexes(connection, table_name, schema, **options)
+        return sorted([*indexes, *_vectors.reflect_indexes(connection, table_name, schema).values()], key=lambda index: index["name"])
+
+    def _get_table_pragma(self, connection: Any, pragma: str, table_name: str, schema: str | None = None) -> Any:
+        """Hide vector indexes from SQLAlchemy's get_indexes(), which would warn that it skips them."""
+        rows = super()._get_table_pragma(connection, pragma, table_name, schema)
+        vectors = _vectors.reflect_indexes(connection, table_name, schema) if pragma == "index_list" and rows else {}
+        return [row for row in rows if row[1] not in vectors] if vectors else rows
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
         _with_regexp(cursor, cursor.execute, statement, parameters)
