@@ -682,7 +682,7 @@ def test_a_broken_view_does_not_show_the_table_before_it(node, browser):
     browser.wait("#schema-detail table")
     browser.all("#schema-list button")[1].click()
     wait_until(lambda: "no such table" in browser.all("body")[0].text, "the error")
-    assert browser.id("schema-detail").text == ""
+    assert browser.id("schema-detail").text == "v\nSQL\nCREATE VIEW v AS SELECT * FROM gone;"
 
 
 @pytest.mark.soak
@@ -1242,7 +1242,7 @@ def test_a_live_table_keeps_itself_up_to_date(node, browser, directory):
     wait_until(lambda: shown()[0].startswith("not live") and len(shown()) == 3, "it to say so, and to keep its rows")
     start_with_user(node, directory, "bob", "all")
     node.execute("DROP TABLE t")
-    wait_until(lambda: shown() == ["up to date", "no such table: t"], "it to come back")
+    wait_until(lambda: shown() == ["the query fails", "no such table: t"], "it to come back")
     node.execute("CREATE TABLE t (a)")
     switch.click()
     wait_until(lambda: watchers() == 0, "the watch to end")
