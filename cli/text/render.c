@@ -529,6 +529,14 @@ static bool render_quotes_header(const struct table *t)
     return false;
 }
 
+static bool render_repeats_header(const struct table *t, size_t row)
+{
+    for (size_t c = 0; c < t->n_columns; c++)
+        if (!json_equal(render_table_at(t, row, c), json_array_get(t->columns, c)))
+            return false;
+    return t->n_columns > 1;
+}
+
 static void render_table_csv(struct table *t)
 {
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
@@ -546,9 +554,8 @@ static void render_table_csv(struct table *t)
             /* Without quotes, .import would take these for NULL, or for a repeated header. */
             bool alike = render_cell_is(cell, null_text) ||
                          render_cell_is(cell, "NULL") || render_cell_is(cell, "\\N") ||
-                         (t->style->to_file &&
-                          (render_cell_is(cell, "NA") ||
-                           (c == 0 && render_cell_is(cell, render_column_name(t, c)))));
+                         (t->style->to_file && (render_cell_is(cell, "NA") ||
+                                                (c == 0 && render_repeats_header(t, r))));
 
             if (json_is_string(value) || (value && !json_is_null(value)))
                 render_append_csv_field(t, (const char *)cell->data, cell->len, alike);

@@ -214,7 +214,7 @@ def test_import_reads_a_pipe(server):
     ("a,b,A", "a_1 b A_3"), ("a,,", "a ?_2 ?_3"), ("a,", "a ?"), ("a,a,a_2,a_02", "a_001 a_002 a_2 a_02")])
 def test_repeated_names_of_columns_get_numbers(server, tmp_path, header, names):
     """As the sqlite3 shell gives them."""
-    (tmp_path / "a.csv").write_text(f"{header}\n{header}\n")
+    (tmp_path / "a.csv").write_text(f"{header}\nx{header}\n")
     assert commands(server, f".import {tmp_path}/a.csv t").startswith("1 row imported")
     assert server.query("SELECT group_concat(name, ' ') FROM pragma_table_info('t')") == [[names]]
 

@@ -95,7 +95,10 @@ def test_each_export_of_the_shell_imports(server, tmp_path, mode):
     out = commands(server, f".mode {mode}", ".once f", "SELECT * FROM t;", ".import f u", cwd=tmp_path)
     rows = "SELECT quote(name), twice, qty, quote(price), quote(ok) FROM "
     assert server.query(rows + "u") == server.query(rows + "t"), out
-    if mode == "csv":  # in another run, which does not know the mode
+    if mode == "csv":
+        commands(server, ".mode csv", ".once f", "SELECT 'a' a, 'b' b;", ".import f w", cwd=tmp_path)
+        assert server.query("SELECT * FROM w") == [["a", "b"]]
+        # in another run, which does not know the mode
         server.execute("DELETE FROM t WHERE qty IS NULL")
         commands(server, ".mode csv", ".once f", "SELECT * FROM t;", cwd=tmp_path)
         out = commands(server, ".import f v", cwd=tmp_path)

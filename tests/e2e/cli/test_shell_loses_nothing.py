@@ -1801,7 +1801,7 @@ def test_names_that_are_not_the_tables_own_become_no_row(table, tmp_path, column
     (tmp_path / "f").write_text(text)
     status, out = script(table, f".import {tmp_path}/f u\n")
     assert (status, "--skip 1" in out, table.query("SELECT count(*) FROM u")) == (1, True, [[0]]), out
-    status, out = script(table, f".import --skip 0 {tmp_path}/f u\n")
+    status, out = script(table, f".import --skip 0 --as-is {tmp_path}/f u\n")
     assert (status, out.splitlines()[0], "Warning" in out) == (0, "2 rows imported", False)
 
 
