@@ -15,23 +15,34 @@ import pytest
 from conftest import ROOT
 
 NAME = "sqlite3_9.9.9.orig.tar.xz"
-MIRROR, SNAPSHOT = "mirror/pool/main/s/sqlite3/" + NAME, "snapshot/file/0123"
+MIRROR = "mirror/pool/main/s/sqlite3/" + NAME
+# Like SQLite's, this configure refuses a path with a space.
+FILES = {"configure": '#!/bin/sh\n[ "$1" = --update-limit ] && pwd -P | grep -qv " "',
+         "Makefile": "sqlite3.c: ; printf c >$@; printf h >sqlite3.h\n", "doc/old.txt": "has a SHA-1"}
+RUNS = '#!/bin/sh\ntouch "$HOME/executed"'
 
 
-def archive(configure):
-    files = {"configure": "#!/bin/sh\n" + configure, "Makefile": "sqlite3.c: ; printf c >$@; printf h >sqlite3.h\n",
-             "sqlite3ext.h": "", "ext/misc/a.c": ""}
+def manifest(files):
+    return "".join(f"F {name} {hashlib.new('sha1' if 'old' in name else 'sha3_256', text.encode()).hexdigest()}\n" for name, text in files.items())
+
+
+def archive(changes):
+    """A change to None removes the file, and one to a tuple makes it a symbolic link."""
+    files = FILES | {"manifest": manifest(FILES) + "# A comment.\n", "manifest.uuid": ""} | changes
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:xz", preset=0) as tar:
         for name, text in files.items():
             member = tarfile.TarInfo("sqlite/" + name)
-            member.size, member.mode = len(text), 0o755
-            tar.addfile(member, io.BytesIO(text.encode()))
+            if isinstance(text, tuple):
+                member.type, member.linkname = tarfile.SYMTYPE, text[0]
+                tar.addfile(member)
+            elif text is not None:
+                member.size, member.mode = len(text), 0o755
+                tar.addfile(member, io.BytesIO(text.encode()))
     return packed.getvalue()
 
 
-# Like SQLite's, this configure refuses a path with a space.
-GOOD, TAMPERED = archive('[ "$1" = --update-limit ] && pwd -P | grep -qv " "'), archive('touch "$HOME/executed"')
+GOOD, TAMPERED = archive({}), archive({"configure": RUNS})
 UPSTREAM = "upstream/2099/sqlite.zip"
 
 
@@ -51,13 +62,14 @@ class Tree:
     def __init__(self, path, url):
         self.path = path
         self.env = {"PATH": f"{path}/bin:{os.environ['PATH']}", "HOME": str(path), "no_proxy": "127.0.0.1",
-                    "SQLITE_MIRROR": url + "/mirror", "SQLITE_SNAPSHOT": url + "/snapshot", "SQLITE_UPSTREAM": url + "/upstream"}
+                    "SQLITE_MIRROR": url + "/mirror", "SQLITE_UPSTREAM": url + "/upstream"}
         self.mock("npm", 'tar -czf build/sqlite/a.tgz package')
         shutil.copytree(f"{ROOT}/deploy/build", path / "deploy/build")
         self.put("Makefile", b"include build/sqlite/found.mk deploy/build/sqlite.mk deploy/build/install.mk\nall FORCE:\n")
         sums = "".join(f"{name}_sha256={hashlib.sha256(data).hexdigest()}\n"
-                       for name, data in (("archive", GOOD), ("zip", as_zip(GOOD)), ("source", b"c"), ("header", b"h")))
-        self.put("deploy/build/sqlite.pin", f"version=9.9.9\narchive_sha1=0123\nzip=2099/sqlite.zip\nnpm=a@1\n{sums}".encode())
+                       for name, data in (("source", b"c"), ("header", b"h")))
+        source_id = hashlib.sha3_256(manifest(FILES).encode()).hexdigest()
+        self.put("deploy/build/sqlite.pin", f"version=9.9.9\nsource_id={source_id}\nzip=2099/sqlite.zip\nnpm=a@1\n{sums}".encode())
 
     def put(self, name, data):
         (self.path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -84,7 +96,7 @@ def tree(tmp_path):
         server.shutdown()
 
 
-@pytest.mark.parametrize("place", [MIRROR, UPSTREAM, SNAPSHOT])
+@pytest.mark.parametrize("place", [MIRROR, UPSTREAM])
 def test_a_download_is_cached_outside_the_build_directory(tree, place):
     tree.put(place, as_zip(GOOD) if place == UPSTREAM else GOOD)
     assert place in tree.make("sqlite-source").splitlines()[-1]
@@ -104,11 +116,26 @@ def test_the_source_is_generated_in_a_path_with_a_space(tmp_path, packed):
 def test_nothing_runs_from_an_archive_with_a_wrong_checksum(tree):
     tree.put(".cache/rqlited/" + NAME, TAMPERED)
     tree.put(MIRROR, TAMPERED)
-    tree.put(UPSTREAM, as_zip(TAMPERED))
-    tree.put(SNAPSHOT, GOOD)
-    assert "its SHA-256 must be" in tree.make("all", "SQLITE_SRC=" + MIRROR, status=2)
+    tree.put(UPSTREAM, as_zip(GOOD))
+    assert "its files must match" in tree.make("all", "SQLITE_SRC=" + MIRROR, status=2)
     assert "wrong checksum" in tree.make("sqlite-source")
-    assert (tree.path / ".cache/rqlited" / NAME).read_bytes() == GOOD
+    assert (tree.path / ".cache/rqlited/sqlite.zip").read_bytes() == as_zip(GOOD)
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("changes", [
+    {"configure": RUNS, "manifest": manifest(FILES | {"configure": RUNS})}, {"doc/old.txt": "changed"}, {"GNUmakefile": "all:"},
+    {"doc/old.txt": None, "GNUmakefile": "all:"}, {"GNUmakefile": ("manifest.uuid",)}, {"manifest": None},
+], ids=["other-manifest", "old-file", "added-file", "replaced-file", "link", "no-manifest"])
+def test_an_archive_has_exactly_the_files_of_the_pinned_manifest(tree, changes):
+    tree.put("archive", archive(changes))
+    assert "its files must match" in tree.make("sqlite-source", "SQLITE_SRC=archive", status=2)
+
+
+def test_the_two_files_of_our_source_archive_need_no_download(tree):
+    tree.put("deploy/build/sqlite-9.9.9/sqlite3.c", b"c")
+    tree.put("deploy/build/sqlite-9.9.9/sqlite3.h", b"h")
+    assert "fetching" not in tree.make("sqlite-source")
 
 
 def test_the_mirror_is_apts(tree):
