@@ -150,7 +150,9 @@ sqlite3_stmt *kept_views_begin_read(struct kept_read *read, struct db_reader *r)
     bool was_internal = r->conn->internal, kept = false;
 
     r->conn->internal = true;
-    sqlite3_prepare_v2(r->conn->sqlite, "PRAGMA schema_version", -1, &statement, NULL);
+    /* It must notice a changed schema, which SQLite does not read while it runs. */
+    sqlite3_prepare_v2(r->conn->sqlite, "SELECT EXISTS(SELECT 1 FROM sqlite_schema)", -1,
+                       &statement, NULL);
     for (int i = 0; statement && !kept && i < READ_ATTEMPTS; i++)
         kept = kept_views_try_read(read, statement);
     r->conn->internal = was_internal;

@@ -550,9 +550,11 @@ void diff_attach(struct diff *d, enum diff_side side, const char *path, bool is_
     *s = (struct database){.data_version = INT64_MIN, .schema_version = INT64_MIN};
     if (!path || d->rc) return;
     d->rc = tail_open_reader(&s->db, d->o, path, is_rqlites);
+    /* The PRAGMA would not notice a changed schema, which SQLite does not read while
+     * another statement runs. */
     if (!d->rc)
-        d->rc =
-            sqlite3_prepare_v2(s->db, "PRAGMA schema_version", -1, &s->versions, NULL);
+        d->rc = sqlite3_prepare_v2(s->db, "SELECT * FROM temp.pragma_schema_version", -1,
+                                   &s->versions, NULL);
 }
 
 enum err diff_error(const struct diff *d, struct why *why)
