@@ -73,7 +73,6 @@ struct run {
     uint64_t commits;            /* the database's before that */
     bool lost;                   /* the batch is: its entries have to run again */
     bool connected;              /* its virtual tables were, for this entry */
-    uint64_t kept;               /* what they kept when that was last done */
     bool tries;         /* they were not: it may use half of what it may, or is lost */
     bool open_before;   /* an explicit transaction was open before this piece */
     bool tx_wrote;      /* it has changed more than rows */

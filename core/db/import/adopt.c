@@ -358,12 +358,9 @@ static int adopt_step_trigger(struct db_conn *c, const struct db_prep *p,
     int rc = dbconn_exec(c, "SAVEPOINT adopt");
 
     if (rc != SQLITE_OK) return rc;
-    schema_limit(c);
     rc = sqlite3_step(p->handle);
-    if ((*why = schema_unlimit(c))) {
-        sqlite3_reset(p->handle);
-        rc = SQLITE_OK;
-    } else if (rc == SQLITE_DONE) {
+    *why = NULL;
+    if (rc == SQLITE_DONE) {
         sqlite3_reset(p->handle);
         rc = schema_look(c, false, p->flags & PREP_GROWS, why);
     }
@@ -503,12 +500,8 @@ static bool adopt_readable(struct db_conn *c, char text[ADOPT_TEXT])
 {
     bool was = c->internal;
     int rc;
-    const char *slow = schema_read_anew(c);
 
-    if (slow) {
-        sqlite3_snprintf(ADOPT_TEXT, text, "%s", slow);
-        return false;
-    }
+    dbconn_exec(c, "PRAGMA writable_schema=RESET");
     schema_pay(c, 1);
     c->internal = true;
     char *taken = own_taken(c->sqlite, &rc);

@@ -12,7 +12,6 @@
 
 struct heap_counters {
     uint64_t allocated; /* see allowance_allocated() */
-    int64_t lingering;  /* see weight_left() */
 };
 
 /* Use the functions below; these are exposed so that allocation makes no extra call. */

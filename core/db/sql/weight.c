@@ -10,7 +10,6 @@
 #include "core/db/sql/rules.h"
 #include "core/db/sql/steps.h"
 #include "core/db/sql/allowance.h"
-#include "core/db/sql/heap_counters.h"
 
 enum {
     LIGHT = 68 << 10,     /* more than a journal or the page cache ever want at once */
@@ -22,7 +21,6 @@ enum {
     PLAN_LARGE = 8 << 10,   /* bytes of one piece */
     SMALL_PLAN = 10000,     /* steps; an ordinary statement takes fewer */
     PLAN_LIGHTER = 4,       /* as small pieces are soon allocated */
-    KEPT_UNMEASURED = DB_KEPT_USUAL / 4
 };
 
 /* Some seconds.  A statement of a million words takes less than half of it. */
@@ -31,10 +29,6 @@ static const uint64_t PLAN_STEPS_MOST = 100000000, PLAN_STEPS_FREE = 200000;
 static _Thread_local struct db_weight *here;
 extern _Thread_local struct db_weight *meter_current __attribute__((alias("here")));
 static _Thread_local bool lacked;
-
-/* Bytes that statements have allocated while they ran, as far as they counted, and that are
- * still there.  Their marks have this bit.  Readers have limits of their own. */
-static const uint32_t LINGERS = UINT32_C(1) << 30;
 
 int64_t weight_most(uint32_t max_pages)
 {
@@ -60,7 +54,7 @@ void weight_begin(struct db_weight *w, struct db_steps *steps)
     w->trees = 0;
     w->begun++;
     lacked = false;
-    if (++w->run >= LINGERS) w->run = 1;
+    if (++w->run > INT32_MAX) w->run = 1;
     here = w;
     allowance_stack_begin();
 }
@@ -235,41 +229,6 @@ int weight_change(uint32_t page, uint32_t pages)
     return !e ? SQLITE_OK : e == ERR_NO_SPACE ? SQLITE_FULL : weight_lacks(SQLITE_NOMEM);
 }
 
-bool weight_keeps(uint64_t bytes)
-{
-    return here && (here->kept_since += bytes) >= KEPT_UNMEASURED;
-}
-
-void weight_kept_is(uint64_t bytes)
-{
-    here->kept = bytes;
-    here->kept_since = 0;
-}
-
-bool weight_may_keep(void)
-{
-    if (!here || here->kept <= (uint64_t)here->most) return true;
-    if (here->steps && !here->kept_counts) return true;
-    here->refused = DB_REFUSED_KEPT;
-    return false;
-}
-
-void weight_let_go(struct db_weight *w)
-{
-    w->kept = 0;
-    w->kept_since = KEPT_UNMEASURED;
-}
-
-int64_t weight_left(const struct db_weight *w)
-{
-    return heap_counters()->lingering - w->left_before;
-}
-
-void weight_left_nothing(struct db_weight *w)
-{
-    w->left_before = heap_counters()->lingering;
-}
-
 bool weight_is_counting(void)
 {
     return here != NULL;
@@ -294,11 +253,6 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
         here->refused = here->preparing ? DB_REFUSED_PLAN : DB_REFUSED_VALUES;
         return false;
     }
-    bool lingers = !here->preparing && !allowance_here();
-    if (lingers && weight_left(here) + n > 2 * here->most) {
-        here->refused = DB_REFUSED_KEPT;
-        return false;
-    }
     /* What only grows is seldom copied: SQLite lets a long text grow by a few bytes at a
      * time. */
     if (n > old) weight_add_steps((uint64_t)(n - old) / BYTES_PER_STEP);
@@ -307,8 +261,7 @@ bool weight_take(int64_t n, int64_t old, uint32_t *mark)
     if (here->preparing) weight_add_steps(STEPS_PER_PIECE);
     if (!weight_goes_on()) return false;
     here->used += n;
-    if (lingers) heap_counters()->lingering += n;
-    *mark = here->run | (lingers ? LINGERS : 0);
+    *mark = here->run;
     return true;
 }
 
@@ -326,7 +279,7 @@ bool meter_reserve_scratch(int64_t bytes)
 
 static bool weight_is_ours(uint32_t mark)
 {
-    return here && (mark & ~LINGERS) == here->run;
+    return here && mark == here->run;
 }
 
 bool weight_small(int64_t n, uint32_t *mark)
@@ -337,18 +290,16 @@ bool weight_small(int64_t n, uint32_t *mark)
         return false;
     }
     here->used += n;
-    *mark = here->run | (*mark & LINGERS);
+    *mark = here->run;
     return true;
 }
 
 void weight_give(int64_t n, uint32_t mark)
 {
-    if (mark & LINGERS) heap_counters()->lingering -= n;
     if (weight_is_ours(mark)) here->used -= n;
 }
 
 void weight_keep(int64_t n, uint32_t mark)
 {
-    if (mark & LINGERS) heap_counters()->lingering += n;
     if (weight_is_ours(mark)) here->used += n;
 }

@@ -91,7 +91,7 @@ static int bounds_update(sqlite3 *db, sqlite3_vtab *t, int argc, sqlite3_value *
 {
     if (bounds_too_nested(db, t, "writes to virtual tables are within each other"))
         return SQLITE_ERROR;
-    return kept_update(db, t, argc, argv, rowid);
+    return t->pModule->xUpdate(t, argc, argv, rowid);
 }
 
 static const char CONTENTS[] = "search indexes are each other's content";
@@ -99,7 +99,8 @@ static const char CONTENTS[] = "search indexes are each other's content";
 static int fts5FilterMethod(sqlite3_vtab_cursor *c, int index, const char *text, int argc,
                             sqlite3_value **argv)
 {
-    if (bounds_too_nested(((Fts5Table *)c->pVtab)->pConfig->db, c->pVtab, CONTENTS))
+    if (bounds_too_nested(((Fts5Table *)c->pVtab)->pConfig->db, c->pVtab, CONTENTS) ||
+        reentry_refuse(c->pVtab))
         return SQLITE_ERROR;
     return plain_fts5FilterMethod(c, index, text, argc, argv);
 }

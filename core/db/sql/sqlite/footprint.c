@@ -519,7 +519,7 @@ static void footprint_claim_by_key(struct footprint *f, const VdbeCursor *c, Ind
     i64 next;
 
     for (int i = 0; i < primary->nKeyCol && i < FOOTPRINT_COLUMNS; i++) {
-        const int at = plain_sqlite3TableColumnToIndex(index, primary->aiColumn[i]);
+        const int at = sqlite3TableColumnToIndex(index, primary->aiColumn[i]);
 
         if (at < 0 || at >= n) return;
         footprint_write_prefix(f, key, FOOTPRINT_CLAIM,

@@ -13,9 +13,8 @@
 /* So many were looked at one by one.  The statement ends where SQLite asks next (deep.c). */
 static void letters_passed(size_t n)
 {
-    enum { LETTER = 2, CALL = 8 };
+    enum { LETTER = 2 };
 
-    cost_done += CALL + (u64)n * LETTER;
     if (n > FREE && weight_name) (void)weight_name((u64)n * LETTER);
 }
 

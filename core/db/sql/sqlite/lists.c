@@ -54,7 +54,6 @@ static u32 lists_hash(const char *name)
 static unsigned long long lists_sum(Index *x)
 {
     if (x->sum || x->nKeyCol == 1) return x->sum;
-    cost_done += COST_LOOKUP * (u64)x->nKeyCol;
     u64 h =
         sip_hash(chance_own ? chance_own() : 0, x->aiColumn, sizeof(i16) * x->nKeyCol);
 
@@ -79,7 +78,6 @@ static HashElem **lists_next(HashElem *e, u32 hash)
 static HashElem *findElementWithHash(const Hash *list, const char *name, u32 *hash)
 {
     static HashElem none;
-    u64 cost = cost_with(name);
     u32 own = lists_hash(name);
     HashElem *e = list->top;
 
@@ -88,7 +86,6 @@ static HashElem *findElementWithHash(const Hash *list, const char *name, u32 *ha
         lists_passed++;
         if (e->own == own && sqlite3StrICmp(e->pKey, name) == 0) break;
     }
-    cost_done = cost;
     return e ? e : &none;
 }
 
@@ -96,16 +93,11 @@ void *sqlite3HashInsert(Hash *list, const char *name, void *data)
 {
     void *old = plain_sqlite3HashInsert(list, name, data);
     HashElem *e, **at = &list->top;
-    u64 cost = cost_done; /* the same for a name that is new */
 
     if (old || !data) return old;
     e = list->ht ? list->ht[strHash(name) % list->htsize].chain : list->first;
     e->own = lists_hash(name);
     e->less = e->more = NULL;
-    e->cost = 0;
-    cost_done = cost;
-    cost_row.list = list;
-    cost_row.made = e;
     while (*at) at = lists_next(*at, e->own);
     *at = e;
     return NULL;
@@ -126,7 +118,6 @@ static void removeElement(Hash *list, HashElem *e)
         by = e->less ? e->less : e->more;
     }
     *at = by;
-    list->cost -= e->cost;
     plain_removeElement(list, e);
 }
 
@@ -134,14 +125,12 @@ void sqlite3HashInit(Hash *list)
 {
     plain_sqlite3HashInit(list);
     list->top = NULL;
-    list->cost = 0;
 }
 
 void sqlite3HashClear(Hash *list)
 {
     plain_sqlite3HashClear(list);
     list->top = NULL;
-    list->cost = 0;
 }
 
 /* --- the words that a full-text index has not written yet ------------------------------ */

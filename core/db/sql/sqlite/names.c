@@ -38,9 +38,8 @@ static int lookupName(Parse *parse, const char *db, const char *table, const Exp
         if ((c->ncFlags & NC_UEList) && c->uNC.pEList) given += (u64)c->uNC.pEList->nExpr;
     }
     u64 n = columns * (1 + strlen(name) / 32) + names_like(given, name);
-    return names_work(parse, n) && cost_goes_on(parse)
-               ? plain_lookupName(parse, db, table, column, in, e)
-               : WRC_Abort;
+    return names_work(parse, n) ? plain_lookupName(parse, db, table, column, in, e)
+                                : WRC_Abort;
 }
 
 static bool names_authorize_join(Parse *parse, const SrcList *from)
@@ -147,7 +146,6 @@ int sqlite3VListNameToNum(VList *list, const char *name, int n)
 
     if (!list || n <= 0) return 0;
     work_on_list((u64)list[1] / 4);
-    cost_done += 2 * (u64)list[1];
     for (int i = 2; i < list[1]; i += list[i + 1]) {
         const char *z = (const char *)&list[i + 2];
 
@@ -164,7 +162,6 @@ const char *sqlite3VListNumToName(VList *list, int number)
     const char *name = plain_sqlite3VListNumToName(list, number);
 
     if (!list) return name;
-    cost_done += (u64)list[1];
     work_on_list((u64)(name ? (const int *)name - list : list[1]) / 4);
     return name;
 }
@@ -268,7 +265,6 @@ int sqlite3ColumnIndex(Table *t, const char *name)
         n++;
         if (sqlite3StrICmp(t->aCol[at].zCnName, name) == 0) break;
     }
-    cost_done += (u64)at;
     return work_on_list(names_like(n, name)) && at < t->nCol ? at : -1;
 }
 
@@ -281,8 +277,6 @@ static bool names_key_column(Parse *parse, const char *name, int *at)
     bool counts = !parse->db->init.busy;
     int found = counts ? sqlite3ColumnIndex(t, name) : plain_sqlite3ColumnIndex(t, name);
 
-    if (found > 0) cost_done += (u64)found;
-    if (!cost_goes_on(parse)) found = -1;
     if (counts && found > 0 && !work_on_list((u64)found / HASHES)) found = -1;
     *at = found < 0 ? t->nCol : found;
     return found >= 0;

@@ -101,14 +101,12 @@ void sqlite3MarkAllShadowTablesOf(sqlite3 *db, Table *t)
     const Module *m = sqlite3HashFind(&db->aModule, t->u.vtab.azArg[0]);
     int (*owns)(const char *) =
         m && m->pModule->iVersion >= 3 ? m->pModule->xShadowName : NULL;
-    u64 cost = cost_with(t->zName); /* whatever other tables there are */
 
     if (owns != fts3ShadowName && owns != fts5ShadowName && owns != rtreeShadowName)
         plain_sqlite3MarkAllShadowTablesOf(db, t);
     else
         for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++)
             if (owns(suffixes[i])) shadow_mark(db, t, suffixes[i]);
-    cost_done = cost;
 }
 
 /* SQLite lets the statements of a virtual table write there, and so a trigger, too, that one of

@@ -17,16 +17,9 @@ static int vtabCallConstructor(sqlite3 *db, Table *t, Module *m,
                                char **error)
 {
     if (bounds_refuse(db, t, error)) return SQLITE_ERROR;
-    /* Those without a row in the schema are connected once for all, and keep nothing. */
-    bool keeps = !(t->tabFlags & TF_Eponymous);
-    if (keeps && !kept_may_grow()) {
-        sqlite3OomFault(db);
-        return SQLITE_NOMEM;
-    }
     int rc = plain_vtabCallConstructor(db, t, m, construct, error);
     VTable *v = rc == SQLITE_OK ? sqlite3GetVTable(db, t) : NULL;
 
-    if (v && keeps) kept_connected(db, t, v);
     if (v && v->eVtabRisk == SQLITE_VTABRISK_Normal) v->eVtabRisk = SQLITE_VTABRISK_Low;
     return rc;
 }

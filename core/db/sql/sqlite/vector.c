@@ -251,9 +251,10 @@ static void vector_refuse_type(sqlite3_context *context, int argc, sqlite3_value
                   vector_fail(&v, "%s()" VECTOR_ONLY_FLOAT32, context->pFunc->zName));
 }
 
-/* Replaces SQLite's lookup. A stored schema is parsed alike in all versions, and neither an
+/* Replaces SQLite's lookup. A stored schema is parsed alike on all connections, and neither an
  * application's function nor a wrong number of arguments makes it unreadable. */
-static FuncDef *vector_find_function(sqlite3 *db, const char *name, int argc, u8 encoding)
+FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int argc, u8 encoding,
+                             u8 creates)
 {
     enum { ANY_ARITY = -2 };
     static FuncDef functions[] = {
@@ -269,8 +270,9 @@ static FuncDef *vector_find_function(sqlite3 *db, const char *name, int argc, u8
         FUNCTION(vector8, 1, 0, 0, vector_refuse_type),
         FUNCTION(vector1bit, 1, 0, 0, vector_refuse_type),
     };
-    FuncDef *found = plain_sqlite3FindFunction(db, name, argc, encoding, 0);
+    FuncDef *found = plain_sqlite3FindFunction(db, name, argc, encoding, creates);
 
+    if (creates) return found;
     if (found && !(db->init.busy && (found->funcFlags & SQLITE_FUNC_DIRECT)))
         return found;
     if (db->init.busy ? argc == ANY_ARITY : db->hides_vectors) return found;

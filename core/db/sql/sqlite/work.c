@@ -489,14 +489,10 @@ static int sqlite3Prepare(sqlite3 *db, const char *sql, int n, u32 flags, Vdbe *
                           sqlite3_stmt **out, const char **tail)
 {
     struct db_inner_plan plan;
-    bool kept = !old && kept_will_be(db, flags);
-
-    if (kept && !kept_may_grow()) return SQLITE_NOMEM;
     bool counts = !db->init.busy && weight_inner && weight_inner(&plan);
     int rc = plain_sqlite3Prepare(db, sql, n, flags, old, out, tail);
 
     if (counts) weight_outer(&plan);
-    if (kept && *out) kept_statement(db, *out);
     return rc;
 }
 
@@ -757,9 +753,11 @@ static bool work_has_all_indexes(const Parse *p, const SrcList *on)
 static void work_on_constraint(const Parse *p)
 {
     enum { INDEX = 4 }; /* places */
-    u64 n = cost_constraint(p->pNewTable);
+    u64 n = 0;
 
-    if (!p->db->init.busy) work_on_list(n * INDEX);
+    if (p->db->init.busy || !p->pNewTable) return;
+    for (const Index *i = p->pNewTable->pIndex; i; i = i->pNext) n++;
+    work_on_list(n * INDEX);
 }
 
 void sqlite3AddNotNull(Parse *parse, int on_error)

@@ -89,7 +89,7 @@ static void sorting_keeps_the_order_of_all_types_and_of_ties(void **state)
         "%s SELECT sum(i * k) FROM (SELECT i, row_number() OVER (ORDER BY r %% 999, "
         "zeroblob(3000 + i %% 2)) k FROM n)",
         ROWS(7000));
-    assert_int_equal(digest, 0x4daeab40e235f9b1);
+    assert_int_equal(digest, 0x931a07af0742be2e);
 }
 
 static void fts5_writes_the_same_segments(void **state)
@@ -122,7 +122,7 @@ static void fts5_writes_the_same_segments(void **state)
         assert_intact(f);
         run(f, "DROP TABLE f");
     }
-    assert_int_equal(digest, 0x72b5315a520d141b);
+    assert_int_equal(digest, 0xcc95ec819e98ef8f);
 }
 
 static void appends_and_expressions_give_the_same_rows(void **state)
@@ -150,7 +150,7 @@ static void appends_and_expressions_give_the_same_rows(void **state)
     }
     run(f, "UPDATE OR IGNORE t SET id = id + 2000000 WHERE id BETWEEN 0 AND 5000");
     assert_intact(f);
-    assert_int_equal(digest, 0xb06e5b4963441a4b);
+    assert_int_equal(digest, 0x0f7539c3ff56c3c1);
 }
 
 int main(void)

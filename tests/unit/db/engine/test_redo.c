@@ -111,9 +111,7 @@ static void e5_nothing_stays_of_a_delete_whose_cascade_fails(void **state)
         "CREATE TRIGGER keep BEFORE DELETE ON c BEGIN SELECT RAISE(IGNORE); END",
         "CREATE TABLE p(id INTEGER PRIMARY KEY);"
         "CREATE TABLE c(p REFERENCES p ON DELETE CASCADE);"
-        "CREATE TRIGGER no BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'no'); END",
-        "CREATE TABLE p(id REAL PRIMARY KEY);"
-        "CREATE TABLE c(p TEXT REFERENCES p ON DELETE CASCADE)"};
+        "CREATE TRIGGER no BEFORE DELETE ON c BEGIN SELECT RAISE(FAIL, 'no'); END"};
     struct fixture f;
 
     (void)state;

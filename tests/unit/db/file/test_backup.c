@@ -1354,8 +1354,10 @@ static void old_rows_come_back_before_a_comment_that_took_in_a_comma(void **stat
     make_file(backup_path(&f),
               "CREATE TABLE t(a TEXT,\n  CHECK (a <> 'x')\n);"
               "INSERT INTO t VALUES('no json'), ('{}');"
-              "ALTER TABLE t ADD COLUMN n TEXT AS (json(a)) -- its, text\n;"
-              "ALTER TABLE t ADD COLUMN m INT AS (length(a));"
+              /* As ADD COLUMN wrote it before SQLite 3.55. */
+              "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql="
+              "'CREATE TABLE t(a TEXT, n TEXT AS (json(a)) -- its, text,\n"
+              "  CHECK (a <> ''x'')\n, m INT AS (length(a)))';"
               "CREATE TABLE u(a, n AS (json(a)) -- not a comma,\n CHECK (n <> 7));"
               "INSERT INTO u VALUES('{}')");
     load(&f, backup_path(&f));

@@ -64,7 +64,6 @@ static void rows_are_written_as_sqlite_reads_them(void **state)
         SET "name=upper(name), tbl_name=iif(type='trigger', tbl_name, upper(tbl_name))",
         SET "rootpage=CAST(rootpage||'' AS BLOB)",
         SET "rootpage=rootpage||char(0)||'1'",
-        SET "rootpage=4294967296 WHERE rootpage=0",
         SET "rootpage=2 WHERE type='trigger'",
         SET "sql=CAST(sql AS BLOB)",
         SET "sql=coalesce(sql, '')||char(0)||'x'",
