@@ -97,3 +97,11 @@ class Client:
                 body += f[3]
             if f[2] == stream and f[0] in (HEADERS, DATA) and f[1] & END_STREAM:
                 return body
+
+
+def grpc_send(node, path, message):
+    with Client(node.http, host=node.host) as client:
+        headers = request(path, "POST", ("content-type", "application/grpc"))
+        client.send(frame(HEADERS, END_HEADERS, 1, headers),
+                    frame(DATA, END_STREAM, 1, struct.pack(">BI", 0, len(message)) + message))
+        return client.answer(1)

@@ -1,11 +1,10 @@
 """A leader whose disk is much slower than a majority's hands over once, and no write fails. Timeouts are the defaults."""
-import struct
 import time
 from functools import partial
 
-import frames
 import pytest
 from conftest import wait_until
+from frames import grpc_send
 from json_connection import Connection
 from pages_hosts import SHORT_LEASE, empty_site  # noqa: F401
 from peer import field, statements
@@ -31,14 +30,6 @@ def test_leader_with_a_slow_disk_hands_over(wan, variant, sync_ms):
     assert followers[0].one("SELECT count(*) FROM t") == len(wan.clients)
     if variant != "leases":  # a lease holder's disk delays every write
         assert min(wan.durations()[-4:]) < sync_ms / 1000
-
-
-def grpc_send(node, path, message):
-    with frames.Client(node.http, host=node.host) as client:
-        headers = frames.request(path, "POST", ("content-type", "application/grpc"))
-        client.send(frames.frame(frames.HEADERS, frames.END_HEADERS, 1, headers),
-                    frames.frame(frames.DATA, frames.END_STREAM, 1, struct.pack(">BI", 0, len(message)) + message))
-        client.answer(1)
 
 
 @pytest.mark.exhaustive

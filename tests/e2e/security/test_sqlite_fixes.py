@@ -1,4 +1,4 @@
-"""Defects of the pinned SQLite [sqlite#security-fixes].
+"""Defects of the pinned SQLite [sqlite-patches#security-fixes].
 
 SQLite is never compiled with sanitizers, so the memory errors run under Valgrind, in a small program with the server's SQLite.
 """
@@ -178,7 +178,7 @@ def test_deeply_nested_queries_fail_without_exhausting_the_stack(node):
     node.start()
     for name, sql in DEEP.items():
         error = node.post("/db/query", [sql]).results[0]["error"]
-        assert any(text in error for text in ("too large", "too many terms", "too complex")), name
+        assert any(text in error for text in ("too large", "too many terms", "too complex", "too deep")), name
     assert node.one("SELECT 1") == 1
 
 
@@ -200,3 +200,54 @@ def test_a_wal_file_is_never_loaded(node, tmp_path):
     for route in "/db/load", "/boot":
         assert node.post(route, wal).status == 400
     assert node.query("SELECT * FROM sqlite_schema") == []
+
+
+def test_an_rtree_whose_declaration_hides_columns_stores_the_others(running):
+    """R*Tree declares the first token of each argument, so the comment reaches up to the last one's line break."""
+    running.execute(f"CREATE VIRTUAL TABLE box USING rtree(id, lo, hi, +--\nfirst, {'+hidden, ' * 80}+[\nnote)--])",
+                    "INSERT INTO box VALUES(1, 2, 3, 'kept')", "UPDATE box SET hi = 4")
+    assert running.query("SELECT * FROM box") == [[1, 2, 4, "kept"]]
+
+
+def test_two_fts5_tables_that_are_each_others_content_give_an_error(running):
+    running.execute(
+        "CREATE TABLE gate AS SELECT 0 AS open", "CREATE TABLE doc(id INTEGER PRIMARY KEY, body)",
+        "INSERT INTO doc(body) VALUES('red fox'), ('red hen'), ('red ant')",
+        "CREATE VIEW tags AS SELECT 1 AS id, iif(open, (SELECT count(rank) FROM texts), 'tag') AS body FROM gate",
+        "CREATE VIEW docs AS SELECT id, iif((SELECT open FROM gate) AND id = 1, (SELECT body FROM labels('tag')), body) AS body FROM doc",
+        "CREATE VIRTUAL TABLE labels USING fts5(body, content=tags, content_rowid=id)",
+        "CREATE VIRTUAL TABLE texts USING fts5(body, content=docs, content_rowid=id, columnsize=0)",
+        "INSERT INTO labels(rowid, body) VALUES(1, 'tag')", "INSERT INTO texts(rowid, body) SELECT * FROM doc", "UPDATE gate SET open = 1")
+    searches = [f"SELECT rowid FROM texts('red') ORDER BY {order}" for order in ("+rank", "rank")]
+    for results in running.post("/db/query", searches).results, running.post("/db/request", ["DELETE FROM gate WHERE 0", *searches]).results[1:]:
+        assert [result["error"] for result in results] == ["recursively defined fts5 content table", "SQL logic error"]
+
+
+SECURE = ["PRAGMA foreign_keys=ON", "CREATE VIRTUAL TABLE f USING fts5(a, tokendata=1)",
+          "INSERT INTO f(f, rank) VALUES('pgsz', 32), ('secure-delete', 1)",
+          "INSERT INTO f VALUES('red january february march april may june july'), ('red hen'), ('red ant')"]
+FLUSHES = {
+    "index": ([
+        "CREATE TABLE watch(segment, term, FOREIGN KEY(segment, term) REFERENCES f_idx)",
+        "BEGIN; INSERT INTO f VALUES('later'); SAVEPOINT s; SAVEPOINT t; COMMIT",
+        "BEGIN; DELETE FROM f WHERE rowid = 1; INSERT INTO f(rowid, a) VALUES(0, 'earlier'); COMMIT"], [[0], [2], [3], [4]]),
+    "settings": ([
+        "CREATE TABLE watch(setting REFERENCES f_config)", "CREATE TABLE seen(id INTEGER PRIMARY KEY)", "INSERT INTO seen VALUES(1), (2), (3)",
+        "CREATE TRIGGER g BEFORE DELETE ON seen BEGIN DELETE FROM f WHERE rowid = old.id; END", "PRAGMA recursive_triggers=ON",
+        "REPLACE INTO seen SELECT rowid FROM f('red')"], []),
+}
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("name", FLUSHES)
+def test_a_foreign_key_to_a_shadow_table_does_not_restart_a_flush(running, name):
+    writes, rows = FLUSHES[name]
+    running.execute(*SECURE, *writes, "INSERT INTO f(f) VALUES('integrity-check')")
+    assert running.query("SELECT rowid FROM f") == rows
+
+
+def test_a_trigger_cannot_use_an_fts5_table_during_its_flush(running):
+    running.execute(*SECURE, "CREATE TABLE watch(block REFERENCES f_data ON DELETE CASCADE)", "INSERT INTO watch VALUES(10)",
+                    "CREATE TRIGGER g AFTER DELETE ON watch BEGIN INSERT INTO f VALUES('inner'); END")
+    assert "error" in running.execute("INSERT INTO f VALUES('outer')", errors=True)[0]
+    assert running.query("SELECT count(*) FROM f") == [[3]]

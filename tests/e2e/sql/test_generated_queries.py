@@ -1,6 +1,6 @@
-"""A node gives the result of the unmodified pinned SQLite wherever the newest SQLite agrees with it.
+"""A node gives the results of the unmodified pinned SQLite.
 
-Both come from the APSW package, whose releases embed the SQLite of the same number. SEED and ROUNDS replay or lengthen a run.
+That comes from the APSW package, whose releases embed the SQLite of the same number. SEED and ROUNDS replay or lengthen a run.
 """
 import json
 import os
@@ -43,23 +43,18 @@ def control(requirement):
 
 
 @pytest.mark.soak
-def test_generated_queries_equal_sqlite_wherever_two_versions_agree(node):
+def test_generated_queries_equal_sqlite(node):
     pin = node.start().one("SELECT sqlite_version()")
     first, outcomes, failures = int(os.environ.get("SEED", "0")), Counter(), []
-    with control(f"apsw=={pin}.*") as (old_version, pinned), control("apsw") as (new_version, newest):
-        assert old_version == pin != new_version
+    with control(f"apsw=={pin}.*") as (version, pinned):
+        assert version == pin
         for seed in range(first, first + int(os.environ.get("ROUNDS", "460"))):
             setup, queries = generate(seed, QUERIES_PER_ROUND)
             node.execute(*setup)
             results = [result.get("error") or result.get("values", []) for result in node.post("/db/query?exact", queries).results]
-            for sql, *rows in zip(queries, results, pinned(setup, queries), newest(setup, queries), strict=True):
-                ours, old, new = map(repr, rows)  # which tells 7 from 7.0
-                if old == new != ours:
-                    failures.append(f"SEED={seed} ROUNDS=1: {sql}\n  got {ours}\n  not {old}")
-                elif old == new:
-                    outcomes["error" if isinstance(rows[0], str) else "equal"] += 1
-                else:
-                    outcomes["corrected" if ours == new else "as pinned" if ours == old else "as neither"] += 1
-    print(f"SQLite {old_version} and {new_version}: {dict(outcomes)}")
+            for sql, ours, right in zip(queries, results, pinned(setup, queries), strict=True):
+                if repr(ours) != repr(right):  # which tells 7 from 7.0
+                    failures.append(f"SEED={seed} ROUNDS=1: {sql}\n  got {ours}\n  not {right}")
+                outcomes["error" if isinstance(right, str) else "rows"] += 1
     assert not failures, f"{len(failures)} differences:\n" + "\n".join(failures[:10])
-    assert outcomes["corrected"] > 0 and outcomes["equal"] > 0.8 * outcomes.total()
+    assert outcomes["rows"] > 0.8 * outcomes.total()
