@@ -39,7 +39,7 @@ static void footprint_mark_operands(const Op *op, u8 *read, u8 *assigned)
     case OP_Column: return;
     case OP_ResultRow:
     case OP_MakeRecord: footprint_mark(read, op->p1, op->p2); return;
-    case OP_IdxDelete: footprint_mark(read, op->p2, op->p3); return;
+    case OP_IdxDelete:
     case OP_AggStep:
     case OP_AggStep1: footprint_mark(read, op->p2, op->p5); return;
     case OP_Function:
@@ -618,7 +618,7 @@ static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *o
             footprint_delete(f, c);
         break;
     case OP_IdxDelete:
-        footprint_write_entry(f, c, &v->aMem[op->p2], op->p3, false);
+        footprint_write_entry(f, c, &v->aMem[op->p2], op->p5, false);
         break;
     default: footprint_move(f, v, op, c);
     }
