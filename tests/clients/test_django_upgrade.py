@@ -1,4 +1,4 @@
-"""The upgrade guide, there and back, while Django's workers make transfers."""
+"""The upgrade guide, while Django's workers make transfers."""
 import contextlib
 import os
 import subprocess
@@ -9,16 +9,17 @@ from conftest import PATIENCE, ROOT, RQLITED, die_with_us, wait_until
 from django_fixtures import PROGRAMS, url
 from ordinary_clients import checkout
 from releases import LATEST
-from test_old_build import check_equal
-from test_rolling_back import return_emptied, start_release, wait_upgraded
+from test_old_build import check_equal, wait_upgraded
+from test_rolling_back import start_release
 
 WRONG_BALANCES = """SELECT count(*) FROM bank_account a
     WHERE balance <> (SELECT total(amount * ((target_id = a.id) - (source_id = a.id))) FROM bank_transfer)"""
 
 
 @pytest.mark.soak
-def test_no_transfer_is_lost_in_an_upgrade_and_a_rollback(cluster, brisk, tmp_path):
-    release, old_tree = start_release(cluster, 3, "-on-disk"), checkout(LATEST)
+def test_no_transfer_is_lost_in_an_upgrade(cluster, brisk, tmp_path):
+    start_release(cluster, 3, "-on-disk")
+    old_tree = checkout(LATEST)
     logs = [tmp_path / f"worker{number}" for number in range(3)]
 
     def bank(tree, *arguments, **options):
@@ -33,14 +34,14 @@ def test_no_transfer_is_lost_in_an_upgrade_and_a_rollback(cluster, brisk, tmp_pa
         wait_until(lambda: all(len(names("acknowledged", log)) >= goal for log, goal in goals.items()), "transfers of every worker")
 
     @contextlib.contextmanager
-    def working(tree, first_mode="IMMEDIATE", may_repair=()):
+    def working(tree, first_mode="IMMEDIATE"):
         with contextlib.ExitStack() as stack:
             for log, mode in zip(logs, (first_mode, "IMMEDIATE", "IMMEDIATE"), strict=True):
                 stack.callback(stack.enter_context(bank(tree, "work", mode, stdout=stack.enter_context(log.open("a")))).kill)
             wait_transfers()
             yield
             wait_transfers()
-        check_equal(cluster, may_repair)
+        check_equal(cluster)
         stored = [name for name, in cluster[1].query("SELECT name FROM bank_transfer")]
         assert len(stored) == len(set(stored)) and cluster[1].one(WRONG_BALANCES) == 0
         assert names("acknowledged", *logs) <= set(stored) and names("failed", *logs).isdisjoint(stored)
@@ -51,12 +52,10 @@ def test_no_transfer_is_lost_in_an_upgrade_and_a_rollback(cluster, brisk, tmp_pa
         with working(old_tree):
             node.stop().program = RQLITED
             node.start()
+            if node is cluster.nodes[-1]:
+                wait_upgraded(cluster)
             wait_transfers()
             cluster.leader().kill().start()
-    wait_upgraded(cluster)
     with working(ROOT, "LOCKING"):
         assert bank(ROOT, "migrate", "2").wait(PATIENCE) == 0
-    for node in cluster.nodes:
-        with working(old_tree, may_repair=cluster.nodes):
-            return_emptied(cluster, node.stop(), release, "-on-disk")
     assert bank(old_tree, "migrate", "-2").wait(PATIENCE) == 0

@@ -17,7 +17,7 @@ import zlib
 import pytest
 
 import tiers
-from conftest import BRISK, CALM, ROOT, Cluster, Node, wait_until
+from conftest import BRISK, CALM, ROOT, SANITIZED, Cluster, Node, wait_until
 import version17  # after conftest, which makes the test files importable
 import version18
 import version19
@@ -34,8 +34,8 @@ RELEASES = [FIRST, SECOND, THIRD, FOURTH, FIFTH, SIXTH, SEVENTH, EIGHTH, NINTH, 
 LATEST = RELEASES[-1]  # the only release that CI compiles
 LATEST_VERSION = "v2.0.0"
 RULES_H = pathlib.Path(ROOT, "core/db/sql/rules.h").read_text()
-OLDEST_PEER, OLDEST_WRITE = (int(re.search(rf"DB_RULES_OLDEST_{name} = (\d+)", RULES_H)[1]) for name in ("PEER", "WRITE"))
-NEWEST = int(re.search(r"DB_RULES = (\d+)", RULES_H)[1])
+NEWEST, OLDEST_PEER = (int(re.search(rf"{name} = (\d+)", RULES_H)[1]) for name in ("DB_RULES", "DB_RULES_OLDEST_PEER"))
+PINNED_SQLITE = re.search(r"^version=(.*)", pathlib.Path(ROOT, "deploy/build/sqlite.pin").read_text(), re.M)[1]
 MODES = {"memory": [], "disk": ["-on-disk"]}
 # A cluster's configuration holds its addresses.
 HOSTS = ["127.113.0.1", "127.113.0.2", "127.113.0.3"]
@@ -75,8 +75,14 @@ def since(release):
     return RELEASES[RELEASES.index(release):]
 
 
+def need_frozen_program():
+    if SANITIZED:
+        pytest.skip("a sanitizer build links no frozen program, which the data and the nodes of a release need")
+
+
 def released_binary(release):
     """RQLITED_<release> names one; otherwise it is built once from the repository's history."""
+    need_frozen_program()
     if path := os.environ.get("RQLITED_" + release):
         return path
     if release == FIRST and subprocess.getoutput("pkg-config --modversion sqlite3") != "3.40.1":
@@ -117,6 +123,7 @@ def files(directory):
 
 def unpack(name, directory):
     """Returns the expected rows. Data directories are named after their node."""
+    need_frozen_program()
     with tarfile.open(FIXTURES / f"{name}.tar.xz") as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)
         archive.extractall(directory)

@@ -35,6 +35,8 @@ class Wan:
 
     def add(self, *flags: str, **options: Any) -> HostedNode:
         options.setdefault("program", self.previous_release if self.nodes else None)
+        if self.previous_release and not self.nodes:
+            flags = (*flags, "-keep-sqlite")
         return self.cluster.add(*self.flags, *flags, host=self.hosts[len(self.nodes)], **options)
 
     def start(self, *flags: str, sync_ms: float | None = None, **link: Any) -> list[HostedNode]:
@@ -53,9 +55,6 @@ class Wan:
         self.nodes[0].write(SCHEMA)
         self.cluster.wait_same("SELECT count(*) FROM t")
         leader = self.cluster.leader()
-        # Within a second of an older voter's join, the node thread syncs the lowered version, and sends no heartbeats meanwhile.
-        if self.previous_release and "held_back_by" in leader.get("/status?key=store.rules").json:
-            leader.wait_log(", not the newest (")
         self.reset_elections()
         return sorted(self.nodes, key=lambda node: node is not leader)
 

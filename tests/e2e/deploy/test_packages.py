@@ -11,6 +11,7 @@ import subprocess
 import pytest
 
 import new_debian
+import releases
 from conftest import BIN, PATIENCE, ROOT, SANITIZED, die_with_us, wait_until
 from new_debian import check
 
@@ -421,3 +422,26 @@ def test_instances_of_the_template_unit_are_separate_databases(debs, root, tmp_p
 
         run("dpkg --purge rqlited; test -d /var/lib/rqlite-orders/data/wal")
         assert run("pgrep -x rqlited; true", status=None) == run("find /etc/systemd -name '*rqlite*'") == ""
+
+
+@pytest.mark.soak
+@new_debian.needs("mmdebstrap", "systemd-nspawn")
+def test_the_service_switches_sqlite_without_a_restart(debs, root, tmp_path_factory):
+    bring(debs, new_system(tmp_path_factory, root, "systemd", "procps"), "debs")
+    shell_in("chroot", root)("apt-get update; apt-get install -y --no-install-recommends /debs/rqlited_* /debs/rqlite_*")
+    expected = releases.unpack(f"{releases.TWELFTH}-memory-killed", root)
+
+    with booted(root) as run:
+        def query(sql):
+            return run(f'rqlite -list --noheader "{sql}"', status=None)
+
+        run("mv /1 /var/lib/rqlite/data; chown -R rqlite:rqlite /var/lib/rqlite; systemctl start rqlited", timeout=PATIENCE)
+        wait_until(lambda: query("SELECT sqlite_version()") == releases.PINNED_SQLITE, "the switch", pause=0.1)
+        assert query("SELECT v FROM evaluated ORDER BY rowid").splitlines() == [v for _, _, v in expected["evaluated"]]
+        run("systemctl reload rqlited")
+        assert set(run("systemctl show -p ActiveState,NRestarts rqlited").split()) == {"ActiveState=active", "NRestarts=0"}
+        pid = run("pgrep -x rqlited")
+        assert pid == run("systemctl show --value -p MainPID rqlited")
+        assert "switching to SQLite" in run(f"journalctl --sync; journalctl _PID={pid}")
+        run("systemctl stop rqlited", timeout=PATIENCE)
+        assert run("systemctl show --value -p Result rqlited") == "success"

@@ -2,17 +2,21 @@
 
 `make test-exhaustive` runs only the case of a changed address.  `make test-soak` runs the others, in real time: KUBE_PACE=1.
 """
+import contextlib
+import http.client
 import itertools
 import json
 import os
 import shutil
+import threading
 
 import pytest
 
 import manifests
 from certificates import Authority
-from conftest import PATIENCE, RQLITED, wait_until
+from conftest import PATIENCE, wait_until
 from kube import DOMAIN, Pod, Writer, play, secret, sh
+from releases import PINNED_SQLITE
 
 
 def wait_members(kube, voters, others=0):
@@ -150,30 +154,54 @@ def test_one_node_grows_by_applying_the_base(directory):
     play(directory, story)
 
 
-def state_machine_version(node, program):
-    node.program = program
-    return node.start().get("/status").json["store"]["rules"]["newest"]
+@contextlib.contextmanager
+def staying_alive(kube):
+    """Once a pod has passed its startup probe, it passes it until it is deleted. A liveness probe would ask the same."""
+    started, failures, done = set(), [], threading.Event()
+
+    def probe_all():
+        while not done.wait(0.02):
+            for pod in list(kube.pods.values()):
+                try:
+                    status = pod.ask("GET", pod.container["startupProbe"]["httpGet"]["path"], timeout=2 if pod not in started else PATIENCE).status
+                except (ConnectionResetError, http.client.HTTPException):
+                    continue  # accepted just before the switch, and closed as an idle connection
+                except OSError as error:
+                    status = error
+                if status == 200:
+                    started.add(pod)
+                elif pod in started and not pod.ends_at:
+                    failures.append((pod.name, status))
+
+    thread = threading.Thread(target=probe_all, daemon=True)
+    thread.start()
+    yield
+    wait_until(lambda: started >= set(kube.pods.values()), "the startup probes")
+    done.set()
+    assert not failures
 
 
 @pytest.mark.soak
-def test_a_rolling_upgrade_and_back(previous_release, make_node, directory):
-    new, old = manifests.base(), manifests.base()
-    container = manifests.named(old, "StatefulSet", "rqlite")["spec"]["template"]["spec"]["containers"][0]
-    container["image"] = "old"
-    steps = [("rolling upgrade", new)]
-    # Writes of a newer version rule out a rollback [upgrades#roll-back].
-    if state_machine_version(make_node(), previous_release) == state_machine_version(make_node(), RQLITED):
-        steps += [("and back", old), ("and forth", new)]
+@pytest.mark.parametrize("kind, name, service", [("chart", "db-rqlite", "db-rqlite"), ("base", "rqlite", "rqlite-svc")], ids=["chart", "base"])
+def test_a_rolling_upgrade_switches_sqlite_within_the_probes(previous_release, directory, kind, name, service):
+    new, old = (manifests.base() if kind == "base" else manifests.chart("--set", "replicaCount=3") for _ in range(2))
+    manifests.named(old, "StatefulSet", name)["spec"]["template"]["spec"]["containers"][0]["image"] = "old"
+
+    def has_switched(pod):
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            return PINNED_SQLITE in pod.get("/db/query?level=none&q=SELECT+sqlite_version()").text
+        return False
 
     def story(kube):
         kube.images["old"] = previous_release
         kube.apply(old)
-        writer = Writer(kube, "rqlite-svc")
-        for what, objects in steps:
-            with writer.during(what):
-                kube.apply(objects)
-            wait_members(kube, 3)
-            writer.check()
+        writer = Writer(kube, service)
+        with writer.during("rolling upgrade"), staying_alive(kube):
+            kube.apply(new)
+            wait_until(lambda: all(map(has_switched, kube.pods.values())), "the switch")
+            kube.wait_ready()
+        wait_members(kube, 3)
+        writer.check()
     play(directory, story)
 
 

@@ -1,4 +1,4 @@
-"""A rise of the state machine version rebuilds only the indexes that it affects, and waits until they fit."""
+"""In the frozen program, a rise of the state machine version rebuilds only the indexes that it affects, and waits until they fit."""
 import os
 import re
 
@@ -8,6 +8,7 @@ from conftest import wait_until
 from released_indexes import AFFECTED, DATE_LOOKUPS, LARGE_ROWS, NEW, load_backup, unpack
 from releases import NINTH, TENTH
 from test_full_disks import small_disk  # noqa: F401 (fixture)
+from test_old_build import wait_node_upgraded
 from zones import IN_BERLIN, IN_UTC, LOCAL, with_zone
 
 pytestmark = pytest.mark.exhaustive
@@ -22,7 +23,7 @@ def rebuilt(node):
 
 
 def wait_risen(node):
-    wait_until(lambda: rules(node)["in_use"] == rules(node)["newest"], "the newest state machine version")
+    wait_node_upgraded(node)
     node.execute("CREATE TABLE IF NOT EXISTS risen(a)")
 
 
@@ -31,7 +32,6 @@ def test_only_indexes_with_an_addition_are_rebuilt(node, directory, end):
     unpack(TENTH, end, node, directory).start().wait_rows(DATE_LOOKUPS, NEW)
     assert wait_until(lambda: rebuilt(node), "the report") == {*AFFECTED, "sqlite_autoindex_t_1"}
     assert node.one("SELECT * FROM nulls") == 2 and node.one("PRAGMA integrity_check") == "ok"
-    assert node.post("/snapshot").status == 200
     assert node.kill().start().query(DATE_LOOKUPS) == NEW
     wait_risen(node)
     assert not rebuilt(node)

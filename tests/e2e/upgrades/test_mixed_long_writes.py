@@ -21,7 +21,7 @@ WRITES = [
 @pytest.mark.soak("old_leads")
 @pytest.mark.parametrize("old_leads", [True, False], ids=["old_leads", "new_leads"])
 def test_long_failing_and_timed_out_writes_leave_equal_data(previous_release, cluster, old_leads):
-    leader = add(cluster, previous_release if old_leads else NEW)
+    leader = add(cluster, previous_release) if old_leads else add(cluster, NEW, "-keep-sqlite")
     add(cluster, NEW if old_leads else previous_release, "-on-disk", via=leader)
     leader.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
     for options, sql, error in WRITES:

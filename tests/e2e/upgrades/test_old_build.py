@@ -1,4 +1,5 @@
-"""E7: the latest release and this build work in one cluster."""
+"""E7: the latest release and this build's frozen program work in one cluster."""
+import contextlib
 import http.client
 import sqlite3
 import threading
@@ -8,6 +9,7 @@ import pytest
 import version17
 import version18
 from conftest import RQLITED, wait_until
+from releases import NEWEST
 
 NEW = RQLITED
 
@@ -38,6 +40,23 @@ def lead(cluster, node):
         node.post("/leader?wait", {"id": node.id})
         return False
     wait_until(leads, "node %s to lead" % node.id)
+
+
+def wait_node_upgraded(node):
+    """Until it has switched, and writes have the newest state machine version."""
+    def is_upgraded():
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            response = node.get("/status?key=store.rules.in_use")
+            return response.status == 200 and response.json == NEWEST
+        return False
+
+    wait_until(is_upgraded, f"the newest state machine version on node {node.id}")
+    node.wait_ready()
+
+
+def wait_upgraded(cluster):
+    for node in cluster.alive():
+        wait_node_upgraded(node)
 
 
 def restores(node):
@@ -87,11 +106,11 @@ def check_equal(cluster, may_repair=()):
 def mixed(request, previous_release, cluster, mode):
     """Node 1 leads.  Node 2, of the other build, has joined it; node 3, of the leader's build, has joined through node 2."""
     leading, other = (previous_release, NEW) if request.param == "old_leads" else (NEW, previous_release)
-    leader = add(cluster, leading, *mode, *CALM)
+    leader = add(cluster, leading, *mode, *CALM, *["-keep-sqlite"] * (leading == NEW))
     add(cluster, leading, *mode, *CALM, via=add(cluster, other, *mode, *CALM, via=leader))
     assert len({n.get("/status").json["build"]["commit"] for n in cluster.nodes}) == 2, "both are the same build"
     lead(cluster, leader)
-    leader.execute(*SCHEMA)  # not earlier: a new node that is alone writes by rules that the old build does not know
+    leader.execute(*SCHEMA)
     return cluster
 
 
@@ -159,7 +178,7 @@ def test_e7_a_snapshot_reaches_the_other_build(mixed, mode):
 
 @pytest.mark.exhaustive
 def test_e7_an_old_node_that_joins_owes_the_secret_to_nobody(previous_release, cluster):
-    old = add(cluster, previous_release, via=add(cluster, NEW))
+    old = add(cluster, previous_release, via=add(cluster, NEW, "-keep-sqlite"))
     with open(old.in_data("cluster-secret"), encoding="ascii") as f:
         assert [line for line in f if line.startswith("owed")] == []
 
@@ -188,14 +207,6 @@ class Writer(threading.Thread):
                 self.enough.wait(0.01)
 
 
-@pytest.mark.soak
-@pytest.mark.exhaustive("memory-leader_last-kill")
-@pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("order", [(1, 2, 3), (3, 2, 1)], ids=["leader_first", "leader_last"])
-def test_e7_an_upgrade_node_by_node_loses_no_acknowledged_write(previous_release, cluster, mode, order, end):
-    upgrade_under_writes(cluster, previous_release, mode, order, end)
-
-
 def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None, writer_type=Writer):
     flags = [*mode, "-raft-snap", "100", "-raft-snap-int", "100ms"]
     first = add(cluster, old, *flags)
@@ -219,6 +230,8 @@ def upgrade_under_writes(cluster, old, mode, order, end, each_step=lambda: None,
             wait_writes()
             cluster[i].program = NEW
             cluster[i].start()
+            if i == order[-1]:
+                wait_upgraded(cluster)
             wait_writes()
             each_step()
     finally:

@@ -15,6 +15,7 @@ BUILDS = sorted({os.path.basename(f).split("-")[0] for f in glob.glob(os.path.jo
 
 
 def unpack(name, directory):
+    releases.need_frozen_program()
     with tarfile.open(os.path.join(HERE, name + ".tar.xz")) as archive:
         archive.extraction_filter = getattr(tarfile, "data_filter", None)  # Debian 12 has none
         archive.extractall(directory)
@@ -134,7 +135,7 @@ def test_e7_a_log_that_does_not_tell_is_not_applied_again_with_other_settings(no
     assert "-fk=false" in node.log() and "take a snapshot" in node.log()
     node.start("-fk=false")  # as before
     check_content(node)
-    assert node.post("/snapshot").status == 200
+    assert node.post("/snapshot").status in (200, 204)  # the switch has taken one
     node.stop().start("-fk")
     check_content(node)
 

@@ -12,9 +12,10 @@ import releases
 import test_old_data
 import version17
 import version20
+import version25
 from conftest import run, wait_until
 from followers import Stream
-from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, SECOND, SIXTH, THIRD, TWELFTH, files, released_binary, rows, since, unpack
+from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, PINNED_SQLITE, SECOND, SIXTH, THIRD, TWELFTH, files, released_binary, rows, since, unpack
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -30,6 +31,7 @@ def warning(node):
 
 
 def check_survives_restarts(node):
+    assert node.one("SELECT sqlite_version()") == PINNED_SQLITE
     node.execute("INSERT INTO t(v) VALUES(concat(1.0 / 3))", "UPDATE reals SET v = v / 3")
     assert node.one("SELECT v FROM t ORDER BY id DESC LIMIT 1") == "0.33333333333333332"
     expected = rows(node)
@@ -98,6 +100,14 @@ def test_a_limited_users_writes_and_a_subscribers_position_keep_their_meaning(no
         assert [stream.next().data for _ in expected["changes"]] == expected["changes"]
         node.execute("INSERT INTO app_t VALUES('upgraded')")
         assert "upgraded" in str(stream.next().data)
+
+
+def test_logged_sql_keeps_its_results_and_the_same_sql_then_gives_others(node, directory):
+    expected = open_fixture(node, directory, f"{TWELFTH}-memory-killed")
+    assert rows(node.start()) == expected
+    before, after = {name: value for _, name, value in expected["evaluated"]}, version25.evaluate(node)
+    assert [name for name in before if before[name] == after[name]] == []
+    assert node.one("SELECT count(*) FROM days INDEXED BY days_date WHERE date(d) = '2026-01-02'") == 2
 
 
 @pytest.mark.exhaustive
@@ -174,6 +184,14 @@ def test_an_incremental_backup_is_restored(node, directory, release):
     assert rows(node.start()) == expected
 
 
+@pytest.mark.quick("3d325e01")
+@pytest.mark.parametrize("release", since(SECOND))
+def test_an_incremental_backup_is_restored_at_startup(node, directory, release):
+    expected = unpack(f"{release}-backup", directory)
+    assert rows(node.start("-auto-restore", releases.backup_config(directory))) == expected
+    check_survives_restarts(node)
+
+
 @pytest.mark.soak
 @pytest.mark.exhaustive("3d325e01")
 @pytest.mark.parametrize("release", since(FIFTH))
@@ -181,7 +199,8 @@ def test_encrypted_backups_are_restored(make_node, directory, release):
     expected = unpack(f"{release}-encrypted", directory)
     objects = [path for path in Path(directory, "store").rglob("*") if path.is_file() and path.suffix != ".json"]
     assert len(objects) > 2 and all(path.read_bytes().startswith(b"age-encryption.org/v1\n") for path in objects)
-    assert rows(make_node().start("-auto-restore", releases.encrypted_config(directory, "full"))) == expected
+    for kind in "full", "incremental":
+        assert rows(make_node().start("-auto-restore", releases.encrypted_config(directory, kind))) == expected
     node = make_node()
     status, out, err = run("restore", "-from", releases.encrypted_config(directory, "incremental"), node.data)
     assert status == 0 and "the effect hash is the cluster's" in out and " 0 entries" not in out, out + err

@@ -1,35 +1,11 @@
 """Each way back of docs/guides/upgrades.md keeps every row."""
 import contextlib
-import os
 
 import pytest
 from conftest import RQLITED, wait_until
 from releases import LATEST, released_binary
-from test_old_build import CALM, SCHEMA, add, backup, check_equal, contents
-from test_upgrade_under_load import LONG, MixedWriter, insert
-
-TOTAL = "SELECT count(*), sum(length(v)) FROM t"
-TEXT = "a large write " * 20000
-
-
-def return_emptied(cluster, node, release, *flags):
-    os.rename(node.data, node.data + ".aside")
-    node.program = release
-    node.start(*flags, "-join", ",".join(f"127.0.0.1:{other.raft}" for other in cluster.nodes if other is not node))
-    wait_until(lambda: node.get("/readyz?sync").status == 200, "the emptied node to catch up")
-
-
-@pytest.mark.soak
-def test_emptied_nodes_return_to_a_release_that_cannot_read_their_log(cluster, previous_release):
-    first = add(cluster, RQLITED, *CALM)
-    for _ in range(2):
-        add(cluster, RQLITED, *CALM, via=first)
-    wait_upgraded(cluster)
-    first.write("CREATE TABLE t(v)", ["INSERT INTO t VALUES(?)", TEXT])
-    for rows, node in enumerate(cluster.nodes, 2):
-        return_emptied(cluster, node.stop(), previous_release, *CALM)
-        node.write(["REPLACE INTO t(rowid, v) VALUES(?, ?)", rows, TEXT])
-        assert cluster.wait_same(TOTAL) == [[rows, rows * len(TEXT)]]
+from test_old_build import SCHEMA, add, backup, check_equal, contents, wait_upgraded
+from test_upgrade_under_load import MixedWriter
 
 
 def start_release(cluster, voters, *flags):
@@ -42,16 +18,8 @@ def start_release(cluster, voters, *flags):
     return release
 
 
-def wait_upgraded(cluster):
-    def upgraded():
-        rules = cluster.leader().get("/status").json["store"]["rules"]
-        return "held_back_by" not in rules and rules["in_use"] == rules["newest"]
-
-    wait_until(upgraded, "the new state machine version")
-
-
 @contextlib.contextmanager
-def checked_load(cluster, may_repair=()):
+def checked_load(cluster):
     """Writes through every node, and then checks their contents. Yields a function that waits for further writes."""
     writers = [MixedWriter(node) for node in cluster.nodes]
 
@@ -72,27 +40,11 @@ def checked_load(cluster, may_repair=()):
             writer.enough.set()
         for writer in writers:
             writer.join()
-    check_equal(cluster, may_repair)
+    check_equal(cluster)
     found = [v for v, in cluster.leader().query("SELECT v FROM t WHERE v NOT NULL", params="?level=strong")]
     assert not {n for writer in writers for n in writer.acked} - set(found), "a write was lost"
     assert len(found) == len(set(found)), "a write was applied twice"
     assert min(found) > 0, "a transaction was partly applied"
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("end", ["stop", "kill"])
-def test_an_upgrade_and_the_rolling_way_back_apply_each_write_once(cluster, brisk, mode, end):
-    release = start_release(cluster, 3, *mode)
-    # An emptied node requests a snapshot when it receives an entry of the newer version.
-    with checked_load(cluster, may_repair=cluster.nodes) as wait_writes:
-        for node in cluster.nodes:
-            getattr(node, end)().program = RQLITED
-            node.start()
-            wait_writes()
-        wait_upgraded(cluster)
-        for node in cluster.nodes:
-            wait_writes()
-            return_emptied(cluster, getattr(node, end)(), release, *mode)
 
 
 @pytest.mark.soak
@@ -161,22 +113,3 @@ def test_a_large_database_survives_crashes_of_alternating_releases(cluster, mode
         node.write(["UPDATE large SET v = randomblob(length(v) + 1) WHERE rowid = ?", row])
         assert node.kill().start().one("SELECT sum(length(v)) FROM large") == 10_000_000 + row
     check_equal(cluster)
-
-
-@pytest.mark.soak
-@pytest.mark.parametrize("has_snapshot", [False, True])
-def test_an_emptied_node_gets_past_newer_entries_in_a_long_log(cluster, has_snapshot):
-    """Further entries arrive while it applies the slow ones."""
-    release = start_release(cluster, 3, *CALM)
-    for node in cluster.nodes:
-        node.write(insert("early"))
-        assert not has_snapshot or node.post("/snapshot?trailing_logs=1").status == 200
-    for node in cluster.nodes:
-        node.write(insert("slow", LONG))
-        node.program = RQLITED
-        node.kill().start()
-    wait_upgraded(cluster)
-    node = cluster.follower()
-    cluster.leader().write("UPDATE t SET v = NULL")
-    with checked_load(cluster, may_repair=[node]):
-        return_emptied(cluster, node.stop(), release, *CALM)

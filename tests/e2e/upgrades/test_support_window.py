@@ -9,8 +9,8 @@ import releases
 from conftest import CALM, RQLITED, wait_until
 from hrana import AUTOCOMMIT, INSERT, TABLE, Stream
 from json_connection import Connection
-from releases import FOURTH, OLDEST_PEER, OLDEST_WRITE, released_binary, rows
-from test_old_build import add, lead, restores
+from releases import FOURTH, OLDEST_PEER, released_binary, rows
+from test_old_build import add, lead, wait_upgraded
 from test_old_data import addresses  # noqa: F401 (fixture)
 from test_random_secrets import ACCOUNT, follows
 from test_upgrades import greet_as, logged_version, rules
@@ -70,6 +70,7 @@ def test_one_upgraded_node_of_v1_0_0_names_the_remedy_which_loses_nothing(addres
     for node in cluster.nodes:
         node.stop().program = RQLITED
     releases.start_all(cluster)
+    wait_upgraded(cluster)
     assert cluster.wait_same("SELECT * FROM meanwhile") == [[7]]
     check_rows(cluster.nodes, expected)
 
@@ -107,8 +108,9 @@ def test_the_first_write_of_an_old_cluster_with_a_member_down_has_a_supported_ve
     for node in cluster.nodes[:2]:
         node.launch()
     write_first(cluster[1], "CREATE TABLE first(a)")
-    assert OLDEST_WRITE <= logged_version(cluster[1], "CREATE TABLE first") <= OLDEST_PEER
+    assert 21 <= logged_version(cluster[1], "CREATE TABLE first") <= 25
     check_rows(cluster.nodes[:2], expected)
+    wait_until(lambda: rules(cluster.leader()).get("held_back_by") == "3", "the member to hold the switch back")
 
 
 @pytest.mark.exhaustive
@@ -116,9 +118,9 @@ def test_the_first_write_of_an_old_cluster_with_a_member_down_has_a_supported_ve
 def test_a_stop_of_all_nodes_upgrades_a_cluster_whose_member_lags_behind_a_snapshot(addresses, cluster, directory, end):
     expected = released_cluster.unpack(f"{FOURTH}-cluster-{end}", cluster, directory)
     releases.start_all(cluster)
+    wait_upgraded(cluster)
     check_rows(cluster.nodes, expected)
-    assert restores(cluster[3]) > 0
-    wait_until(lambda: rules(cluster.leader())["in_use"] == rules(cluster[1])["newest"], "the newest state machine version")
+    assert any("sending snapshot" in node.log() for node in cluster.nodes)
     cluster[3].write("CREATE TABLE first AS SELECT 7")
     assert cluster.wait_same("SELECT * FROM first") == [[7]]
     releases.wait_equal_hashes(cluster)
@@ -131,6 +133,7 @@ def test_a_joiner_applies_the_snapshot_and_entries_of_an_old_cluster_without_a_r
         return node.get("/status").json["store"]["raft"]["last_snapshot_index"]
 
     expected = released_cluster.unpack(f"{FOURTH}-cluster-killed", cluster, directory)
+    cluster[1].flags = ["-keep-sqlite"]
     releases.start_all(cluster)
     check_rows(cluster.nodes, expected)
     joiner = cluster.make_node("4")

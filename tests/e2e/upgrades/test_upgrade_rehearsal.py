@@ -9,8 +9,8 @@ import released_pages
 from conftest import RQLITED, wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, empty_site, query  # noqa: F401 (fixtures)
 from released_indexes import ROWS
-from test_index_rebuilds import leave_free, rules
-from test_old_build import SCHEMA, Writer
+from test_index_rebuilds import leave_free
+from test_old_build import SCHEMA, Writer, wait_upgraded
 
 # ruff: noqa: F811 (fixtures are imported)
 
@@ -19,8 +19,8 @@ MILLION, DISK_BYTES, FREE_BYTES = 1_000_000, 2 << 30, 100 << 20
 ORDINARY = [
     """CREATE TABLE customer(id INTEGER PRIMARY KEY, mail TEXT CHECK(trim(mail) <> ''), gone, instructions DEFAULT (trim(' none ')), instrument_id,
        created DEFAULT (datetime('now', 'localtime')), month AS (strftime('%Y-%m', created)), label AS (printf('%08d', id)))""",
-    "CREATE UNIQUE INDEX by_mail ON customer(mail) WHERE gone IS NULL", "CREATE INDEX by_day ON customer(date(created, '+2 hours'))",
-    "CREATE INDEX by_month ON customer(month)", "CREATE VIEW due AS SELECT date(created, instructions), instr(mail, '@') FROM customer"]
+    "CREATE UNIQUE INDEX by_mail ON customer(mail) WHERE gone IS NULL", "CREATE INDEX by_day ON customer(created)",
+    "CREATE INDEX by_lower ON customer(lower(mail))", "CREATE VIEW due AS SELECT date(created, instructions), instr(mail, '@') FROM customer"]
 APPLICATION = """
 import itertools, sqlite3, time
 db = sqlite3.connect('app.db', isolation_level=None)
@@ -90,8 +90,7 @@ def test_no_write_waits_for_a_rebuild_and_an_application_keeps_running(disks, cl
             before = read_bytes(cluster[1])
             node.stop().program = RQLITED
             node.start()
-        for node in cluster.nodes:
-            wait_until(lambda node=node: rules(node)["in_use"] == rules(node)["newest"], "the newest state machine version")
+        wait_upgraded(cluster)
         wait_writes()
         assert read_bytes(cluster[1]) - before < 48 * MILLION
     finally:

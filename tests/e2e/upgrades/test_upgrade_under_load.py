@@ -2,7 +2,6 @@
 import pytest
 
 from activity import CANCELLED, background, cancel, wait_listed
-from conftest import wait_until
 from releases import MODES
 from test_old_build import Writer, check_equal, upgrade_under_writes
 
@@ -52,11 +51,6 @@ class MixedWriter(Writer):
 
 
 def cancel_an_endless_write(cluster):
-    def upgraded():
-        rules = cluster.leader().get("/status").json["store"]["rules"]
-        return rules["in_use"] == rules["newest"]
-
-    wait_until(upgraded, "the new state machine version")
     response = background(cluster[1].post, "/db/execute", [insert("endless", ENDLESS)])
     assert cancel(cluster[2], wait_listed(cluster[3], "endless")) == 202
     assert response().results == [{"error": CANCELLED}]

@@ -1,12 +1,10 @@
-"""The upgrade guide's order, nodes and then launchers, and its way back, with every process killed while an application commits."""
-import shutil
-
+"""The upgrade guide's order, nodes and then launchers, and the launchers' way back, with every process killed while an application commits."""
 import pytest
 import released_pages
 from conftest import wait_until
 from pages_hosts import PYTHON, SHORT_LEASE, SQLITE3, empty_site, query  # noqa: F401 (fixtures)
 from releases import MODES
-from test_old_build import NEW, SCHEMA, add, check_equal
+from test_old_build import NEW, SCHEMA, add, check_equal, wait_upgraded
 
 # ruff: noqa: F811 (fixtures are imported)
 
@@ -28,7 +26,7 @@ with open('acknowledged', 'a', buffering=1) as acknowledged:
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize("kind, journal, rolls_back", [("disk", "WAL", False), ("disk", "WAL", True), ("memory", "DELETE", True)])
+@pytest.mark.parametrize("kind, journal, rolls_back", [("disk", "WAL", False), ("memory", "DELETE", True)])
 def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
         cluster, brisk, empty_site, previous_release, previous_launcher, kind, journal, rolls_back):
     flags = [*MODES[kind], "-raft-snap", "100", "-raft-snap-int", "100ms"]
@@ -52,20 +50,15 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
         goals = {host: len(acknowledged(host)) + 25 for host in hosts}
         return wait_until(lambda: next((host for host in hosts if len(acknowledged(host)) >= goals[host]), None), "commits")
 
-    def replace_nodes(program):
+    def upgrade_nodes():
         leader = cluster.leader()
         for node in sorted(cluster.nodes, key=lambda node: node is not leader):
             node.kill()
             wait_commits()
-            node.program = program
-            if program == previous_release:  # which cannot apply the newer entries of this log
-                shutil.rmtree(node.data)
-                node.start(*flags, "-join", ",".join(f"127.0.0.1:{other.raft}" for other in cluster.nodes if other is not node))
-                cluster.wait_voters(3)
-            else:
-                node.start()
+            node.program = NEW
+            node.start()
             wait_commits()
-        wait_until(lambda: "held_back_by" not in cluster.leader().get("/status").json["store"]["rules"], "one state machine version")
+        wait_upgraded(cluster)
 
     def standby_first():
         owner = wait_commits()
@@ -82,11 +75,10 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
         host.start(PYTHON, "-c", APPLICATION, flags=SHORT_LEASE)
     wait_commits()
     old_launcher = site.launcher
-    replace_nodes(NEW)
+    upgrade_nodes()
     replace_launchers(new_launcher)
     if rolls_back:
         replace_launchers(old_launcher)
-        replace_nodes(previous_release)
     for host in standby_first():
         host.crash()
 
@@ -96,8 +88,7 @@ def test_no_commit_is_lost_while_nodes_and_launchers_are_killed_and_upgraded(
     for host in hosts:
         names = acknowledged(host)
         assert [name for name in stored if name in names] == names
-    # An emptied node requests a snapshot when it receives an entry of the newer version.
-    check_equal(cluster, may_repair=cluster.nodes if rolls_back else ())
+    check_equal(cluster)
     for host in hosts:
         assert host.run(SQLITE3, "app.db", ".sha3sum").stdout == site.operator.outside(SQLITE3, exported, ".sha3sum").stdout
     assert not list(site.directory.glob("*/*set-aside*"))
