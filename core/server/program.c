@@ -82,7 +82,7 @@ int program_main(int argc, char **argv, const struct program_caller *caller)
     about_set_release(caller->version, caller->commit);
     tls_skip_exit_cleanup();
     if (argc > 1 && strcmp(args[1], "restore") == 0)
-        return restore_command(argc - 1, args + 1);
+        return restore_command(argc - 1, args + 1, caller->predecessor != NULL);
     if (argc == 3 && strcmp(args[1], "revert") == 0 && *args[2] != '-')
         return adoption_revert(args[2]);
     options_end_init(&end);

@@ -16,6 +16,7 @@
 #include "core/backup/jobs/restorer.h"
 #include "core/server/extensions.h"
 #include "core/server/flags.h"
+#include "core/server/program.h"
 #include "core/node/startup/options.h"
 #include "core/node/startup/settings.h"
 
@@ -25,6 +26,7 @@ struct restore {
     const char *from, *until, *history, *extensions_path;
     bool list;
 
+    bool has_predecessor, is_earlier;
     const char *dir;
     struct archive_config config;
     struct store *store; /* owned */
@@ -158,13 +160,14 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
                                .listed = &listed,
                                .until_is_kept = !*r->until,
                                .path = path,
+                               .has_predecessor = r->has_predecessor,
                                .sync = true,
                                .stop = &stop,
                                .logger = logger};
     struct node_options node = {.io = io_real()};
     struct extensions extensions = {0};
     struct net_settings settings = {0};
-    struct replay_result result;
+    struct replay_result result = {0};
     enum err e = link_parse_until(&o.until, *r->until ? r->until : c->until,
                                   *r->history ? r->history : c->history, why);
 
@@ -181,6 +184,7 @@ static enum err restore_into_directory(struct restore *r, struct logger *logger,
     if (!e) e = replay_restore(&result, &o, why);
     catalog_fini(&listed);
     extensions_close(&extensions);
+    r->is_earlier = result.is_earlier;
     if (e) return e;
     replay_describe(text, &result);
     buf_printf(
@@ -205,6 +209,7 @@ static int restore_run(struct restore *r)
     restore_catch_signals(); /* process 1 of a container ignores them otherwise */
     if (!e) e = r->list ? restore_list(r, &why) : restore_into_directory(r, logger, &why);
     logger_free(logger);
+    if (r->is_earlier) e = ERR_OK;
     if (e && r->store) {
         store_where(r->store, r->config.name, where);
         fprintf(stderr, "rqlited restore: %s: %s\n", where, why.text);
@@ -215,15 +220,15 @@ static int restore_run(struct restore *r)
     archive_config_fini(&r->config);
     if (e && atomic_load(&stop))
         raise(atomic_load(&stop_signal)); /* so that a calling script stops too */
-    return e ? 1 : 0;
+    return r->is_earlier ? PROGRAM_DECLINED : e != ERR_OK;
 }
 
 /* As the flags of a node: 0 for help that was asked for, 2 for a mistake. */
-int restore_command(int argc, const char *const *argv)
+int restore_command(int argc, const char *const *argv, bool has_predecessor)
 {
     const char **rest = calloc((size_t)argc, sizeof *rest);
     bool given[sizeof rows / sizeof *rows] = {0};
-    struct restore r = {0};
+    struct restore r = {.has_predecessor = has_predecessor};
     enum flags_end end;
     size_t n_rest = 0;
     int status;

@@ -27,7 +27,9 @@ struct replay_options {
     const char *const *extensions; /* as struct db_options, with the next two */
     size_t n_extensions;
     uint64_t extensions_id;
-    bool sync;               /* the result is to be durable */
+    bool
+        has_predecessor; /* a frozen program can restore the chains of an earlier SQLite */
+    bool sync;           /* the result is to be durable */
     const atomic_bool *stop; /* may be NULL, as the next */
     struct logger *logger;
 };
@@ -38,7 +40,9 @@ struct replay_result {
     uint64_t entries;  /* that were applied */
     uint64_t bytes;    /* downloaded; also after an error */
     bool ambiguous; /* the error is that the operator must choose a history or a point */
-    bool compared;  /* its effect hash; false: the cluster had none */
+    bool
+        is_earlier; /* the error is that the chain, which history names, needs that program */
+    bool compared; /* its effect hash; false: the cluster had none */
 };
 
 /* An error leaves nothing behind, and path as it was.  Those of catalog_plan() and of stores;

@@ -34,6 +34,7 @@
 #include "core/base/text.h"
 #include "core/backup/jobs/image_job.h"
 #include "core/backup/jobs/pruner.h"
+#include "core/backup/jobs/earlier_chain.h"
 #include "core/backup/jobs/restorer.h"
 #include "core/backup/jobs/uploader.h"
 #include "core/backup/incremental/origin.h"
@@ -798,6 +799,7 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
                                .n_extensions = node->n_extensions,
                                .extensions_id =
                                    past_settings(node_past(f->chore->node))->extensions,
+                               .has_predecessor = node->succession.predecessor != NULL,
                                .stop = &f->chore->stop,
                                .logger = f->chore->logger};
     struct replay_result result = {0};
@@ -807,8 +809,9 @@ enum err incremental_fetch(struct restorer_fetch *f, struct why *why)
     if (!e) e = replay_restore(&result, &o, why);
     f->bytes = result.bytes;
     f->mistaken = result.ambiguous;
-    if (e) return e;
+    if (e && !result.is_earlier) return e;
     f->history = result.history;
+    if (e) return earlier_chain_fetch(f, why);
     replay_describe(text, &result);
     logger_info(o.logger, "restore", "the backup is %s", text);
     return ERR_OK;

@@ -92,6 +92,7 @@ enum err restorer_open(struct restorer **out, const char *path, struct logger *l
     e = archive_config_read(&r->config, path, ARCHIVE_RESTORE, why);
     if (e) return e;
     archive_config_warn(&r->config, path, logger);
+    r->fetch.config_path = path;
     if (r->config.mode == ARCHIVE_FULL && *r->config.until)
         return why_set(why, ERR_INVALID, "\"until\" needs \"mode\": \"incremental\"");
     r->config.store.on_retry = restorer_log_retry;

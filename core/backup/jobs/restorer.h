@@ -13,10 +13,13 @@
 #include "core/backup/store/config.h"
 #include "core/node/runtime/chore.h"
 
+/* In the data directory: what `rqlited restore` has made, for the first start to load. */
+#define RESTORE_FILE "restored.sqlite"
+
 struct doc;
 struct restorer; /* opaque */
 
-/* Reads the file.  Also after an error the caller owns *out. */
+/* Reads the file, whose path is borrowed.  Also after an error the caller owns *out. */
 MUST_USE enum err restorer_open(struct restorer **out, const char *path,
                                 struct logger *logger, struct metrics *metrics,
                                 struct why *why);
@@ -58,6 +61,7 @@ struct restorer_fetch {
     struct chore *chore; /* its node is open, but not started */
     struct store *store; /* with the time-out set */
     const struct archive_config *config;
+    const char *config_path;
     struct catalog listed; /* by kinds_check() */
     const char *path; /* of an empty file in the scratch directory, for the database */
     int fd;           /* the same, open; the file may be replaced, too */
