@@ -6,6 +6,7 @@
 
 #include "core/base/buf.h"
 #include "core/base/logger.h"
+#include "core/db/engine/index_sql.h"
 #include "core/db/sql/text.h"
 
 static const char list[] =
@@ -19,7 +20,8 @@ static const char list[] =
     " iif(l.origin = 'pk' AND min(x.cid) >= 0,"
     "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
     "   ' AND ') FILTER (WHERE x.key), NULL),"
-    " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE ")"
+    " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE "),"
+    " EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) WHERE hidden = 2)"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
     " JOIN temp.pragma_index_xinfo(l.name) AS x"
@@ -53,6 +55,7 @@ static int indexes_add(struct indexes *in, sqlite3_stmt *s)
         .keys = indexes_text_of(s, 5),
         .finds = is_table ? indexes_text_of(s, 6) : NULL,
         .has_like = sqlite3_column_int(s, 7) != 0,
+        .has_virtual_column = sqlite3_column_int(s, 8) != 0,
     };
     if (!i->name || !i->table || !i->columns || !i->keys || (is_table && !i->finds))
         return SQLITE_NOMEM;
@@ -70,6 +73,54 @@ int indexes_read(sqlite3 *sqlite, struct indexes *in)
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+static int indexes_compare(const void *a, const void *b)
+{
+    return strcmp((*(struct index *const *)a)->name, (*(struct index *const *)b)->name);
+}
+
+static int indexes_note_sql(struct index *i, const char *sql)
+{
+    const char *condition = index_sql_condition(sql);
+
+    i->is_stable = !i->has_virtual_column && index_sql_is_stable(sql);
+    if (condition) i->condition = strdup(condition);
+    return condition && !i->condition ? SQLITE_NOMEM : SQLITE_OK;
+}
+
+/* A join would scan the schema for each index if automatic indexes are off. */
+int indexes_read_sql(sqlite3 *sqlite, struct indexes *in)
+{
+    struct index **sorted = (struct index **)calloc(in->n + 1, sizeof *sorted);
+    sqlite3_stmt *s = NULL;
+    size_t n = 0;
+
+    if (!sorted) return SQLITE_NOMEM;
+    for (struct index *i = in->all; i < in->all + in->n; i++)
+        if (i->computed) sorted[n++] = i;
+    qsort((void *)sorted, n, sizeof *sorted, indexes_compare);
+    int rc = sqlite3_prepare_v2(sqlite,
+                                "SELECT name, sql FROM main.sqlite_schema"
+                                " WHERE type = 'index' AND sql NOT NULL",
+                                -1, &s, NULL);
+
+    while (rc == SQLITE_OK && (rc = sqlite3_step(s)) == SQLITE_ROW) {
+        const struct index *key =
+            &(struct index){.name = (char *)sqlite3_column_text(s, 0)};
+        const char *sql = (const char *)sqlite3_column_text(s, 1);
+
+        rc = key->name && sql ? SQLITE_OK : SQLITE_NOMEM;
+        struct index **found =
+            rc ? NULL
+               : (struct index **)bsearch((const void *)&key, (void *)sorted, n,
+                                          sizeof *sorted, indexes_compare);
+
+        if (found) rc = indexes_note_sql(*found, sql);
+    }
+    sqlite3_finalize(s);
+    free((void *)sorted);
+    return rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
 void indexes_fini(struct indexes *in)
 {
     for (size_t i = 0; i < in->n; i++) {
@@ -78,6 +129,7 @@ void indexes_fini(struct indexes *in)
         free(in->all[i].columns);
         free(in->all[i].keys);
         free(in->all[i].finds);
+        free(in->all[i].condition);
     }
     free(in->all);
 }

@@ -92,8 +92,10 @@ enum err schema_copy_open(const char *copy, size_t len, struct buf *indexes,
     if (!rc)
         rc = sqlite3_exec(sqlite, "PRAGMA writable_schema = RESET", NULL, NULL, NULL);
     if (!rc) rc = indexes_read(sqlite, &in);
+    if (!rc) rc = indexes_read_sql(sqlite, &in);
     for (const struct index *i = in.all; i < in.all + in.n; i++)
-        if (i->computed) buf_printf(indexes, "%s%s", indexes->len ? ", " : "", i->name);
+        if (i->computed && !i->is_stable)
+            buf_printf(indexes, "%s%s", indexes->len ? ", " : "", i->name);
     const enum err e = rc ? why_set(why, ERR_SQL, "%s", sqlite3_errmsg(sqlite)) : ERR_OK;
 
     indexes_fini(&in);
