@@ -41,7 +41,10 @@ build/python-driver/installed: clients/python/pyproject.toml
 	touch $@
 
 $(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)
-	$(LINK) $(FAST_LINKER) -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number $(NODE_LIBS)
+	$(LINK) $(FAST_LINKER) -Wl,--wrap=sqlite3_libversion,--wrap=sqlite3_libversion_number,--wrap=schema_copy_open $(NODE_LIBS)
+
+$(BUILD)/tests/rqlited-without-frozen: $(BUILD)/core/server/main.o $(NODE_ARCHIVES)
+	$(LINK) $(FAST_LINKER) $(NODE_LIBS)
 
 # --- unit tests: tests/unit/<module>/test_*.c, each a program ---------------------------------
 UNIT_SRC := $(wildcard tests/unit/*/test_*.c tests/unit/*/*/test_*.c)

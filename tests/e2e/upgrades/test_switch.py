@@ -1,58 +1,26 @@
 """The switch of a cluster to the next SQLite (core/node/duties/succession.md)."""
 import contextlib
-import http.client
 import json
 import pathlib
 import signal
 
 import pytest
-from conftest import SANITIZED, build_for_tests, wait_until
+import releases
+from conftest import RQLITED, SANITIZED, build_for_tests, wait_until
+from switching import EARLIER, KEEP, release, rules_of, sqlite_of, wait_held_back, wait_switched
 from test_disk_faults import Disk, library  # noqa: F401 (a fixture)
 from test_old_build import SCHEMA, Writer, add, check_equal, lead, restores
 
-EARLIER = "3.53.4"
-KEEP = "-keep-sqlite"
 pytestmark = [pytest.mark.usefixtures("brisk"), pytest.mark.skipif(SANITIZED, reason="sanitizer builds link no frozen program")]
 
 
-@pytest.fixture(scope="session")
-def new():
-    return build_for_tests("rqlited-later-pin")
+@pytest.fixture
+def new(request):
+    """The pretended one is this tree as its own predecessor, which tests the half that the next raise freezes."""
+    return build_for_tests("rqlited-later-pin") if getattr(request, "param", None) == "pretended" else RQLITED
 
 
-def status(node):
-    """None while the node changes its program."""
-    with contextlib.suppress(OSError, ValueError, KeyError, http.client.HTTPException):
-        store = node.get("/status").json["store"]
-        return store if "sqlite3" in store else None
-
-
-def sqlite_of(node):
-    return wait_until(lambda: status(node), "the status")["sqlite3"]["version"]
-
-
-def rules_of(node):
-    return (status(node) or {}).get("rules", {})
-
-
-def wait_switched(*nodes):
-    for node in nodes:
-        wait_until(lambda n=node: sqlite_of(n) != EARLIER, f"the switch of node {node.id}")
-    for node in nodes:
-        node.wait_ready()
-
-
-def wait_held_back(node, cause, action):
-    def says():
-        rules = rules_of(node)
-        return rules.get("held_back_by") == cause and action in rules["action"]
-    wait_until(says, f"{cause!r} to hold the switch back")
-
-
-def release(node, end="stop"):
-    """Restarts it without -keep-sqlite, and does not wait."""
-    getattr(node, end)().flags = [flag for flag in node.flags if flag != KEEP]
-    return node.launch()
+both_halves = pytest.mark.parametrize("new", ["frozen", "pretended"], indirect=True)
 
 
 def held_cluster(cluster, program, *flags):
@@ -106,6 +74,7 @@ def test_a_new_cluster_never_runs_the_frozen_program(node, new):
 
 
 @pytest.mark.parametrize("end", ["kill", "stop"])
+@both_halves
 def test_a_node_switches_in_its_process_before_it_is_ready(node, new, mode, end):
     node.program = new
     node.start(KEEP, *mode).execute("CREATE TABLE t AS SELECT 'old' AS v", "CREATE INDEX i ON t(trim(v))")
@@ -121,6 +90,37 @@ def test_a_node_switches_in_its_process_before_it_is_ready(node, new, mode, end)
     assert sqlite_of(node) != EARLIER
 
 
+@pytest.mark.parametrize("new", ["pretended"], indirect=True)
+def test_a_schema_that_the_successor_cannot_open_holds_the_switch_back(node, new):
+    node.program = new
+    node.start(KEEP).execute("CREATE TABLE t(new_keyword)")
+    wait_held_back(release(node), "schema", 'near "new_keyword": syntax error')
+    node.wait_ready().execute("INSERT INTO t VALUES(7)", "ALTER TABLE t RENAME new_keyword TO a")
+    wait_switched(node.stop().launch())
+    assert node.one("SELECT a FROM t") == 7
+
+
+@pytest.mark.parametrize("end", ["kill", "stop"])
+def test_a_build_without_the_frozen_program_refuses_and_changes_nothing(node, end):
+    node.start(KEEP).execute("CREATE TABLE t AS SELECT 7")
+    getattr(node, end)().program = build_for_tests("rqlited-without-frozen")
+    before, node.flags = releases.files(node.data), []
+    assert node.launch().wait_end() == 1
+    assert "lacks the frozen program" in node.log()
+    assert releases.files(node.data) == before
+
+
+@pytest.mark.parametrize("flags", [[], [KEEP]], ids=["current", "earlier"])
+def test_a_log_runs_on_its_own_sqlite_without_the_engine_file(node, flags):
+    node.start(*flags).execute("CREATE TABLE t AS SELECT date('2026-01-01 24:00')")
+    day = node.one("SELECT * FROM t")
+    pathlib.Path(node.kill().in_data("engine")).unlink()
+    node.flags = []
+    wait_switched(node.launch())
+    assert node.one("SELECT * FROM t") == day == ("2026-01-01" if flags else "2026-01-02")
+
+
+@both_halves
 def test_a_cluster_switches_under_queued_writes_and_stays_complete(cluster, new):
     held_cluster(cluster, new, "-write-queue-timeout", "300ms", "-write-queue-batch-size", "1000")
     with losing_no_write(cluster, cluster.nodes[:2], QueueWriter):
@@ -213,6 +213,7 @@ def test_a_node_with_a_full_disk_follows_once_it_has_space(cluster, new, library
 
 
 @pytest.mark.exhaustive
+@both_halves
 def test_a_voter_that_is_down_holds_the_switch_back_and_a_replica_does_not(cluster, new):
     held_cluster(cluster, new)
     replica = cluster.make_node("4")
@@ -256,6 +257,7 @@ def test_a_node_that_has_missed_the_barrier_can_be_recovered_alone(cluster, new,
 
 
 @pytest.mark.exhaustive
+@both_halves
 def test_an_empty_node_follows_its_cluster_and_moves_no_member(cluster, new):
     add(cluster, new, KEEP).execute(*SCHEMA)
     add(cluster, new, "-join-attempts", "1", via=cluster[1])
