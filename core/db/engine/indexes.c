@@ -9,11 +9,17 @@
 #include "core/db/engine/index_sql.h"
 #include "core/db/sql/text.h"
 
+/* Of column c. SQLite before 3.55.0 did not round such a default in the index of older rows. */
+#define HAS_LONG_DEFAULT                                                                 \
+    "(c.dflt_value GLOB '*' || replace(hex(zeroblob(8)), 0, '[0-9]') || '*'"             \
+    " AND c.dflt_value NOT GLOB '*.*' AND (instr(upper(c.type), 'REAL')"                 \
+    " OR instr(upper(c.type), 'FLOA') OR instr(upper(c.type), 'DOUB')))"
+
 static const char list[] =
     "SELECT l.name, t.name,"
     " group_concat(iif(x.cid = -1, '_rowid_', format('\"%w\"', x.name)))"
     "  FILTER (WHERE x.cid <> -2 AND c.hidden IS NOT 2),"
-    " max(l.partial OR x.cid = -2 OR c.hidden = 2),"
+    " max(l.partial OR x.cid = -2 OR c.hidden = 2 OR " HAS_LONG_DEFAULT " IS TRUE),"
     " max(x.coll <> 'BINARY' COLLATE NOCASE),"
     " group_concat(format('\"%w\" COLLATE \"%w\"', x.name, x.coll))"
     "  FILTER (WHERE x.key AND l.\"unique\"),"
@@ -21,7 +27,8 @@ static const char list[] =
     "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
     "   ' AND ') FILTER (WHERE x.key), NULL),"
     " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE "),"
-    " EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) WHERE hidden = 2)"
+    " EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) AS c"
+    "  WHERE c.hidden = 2 OR " HAS_LONG_DEFAULT ")"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
     " JOIN temp.pragma_index_xinfo(l.name) AS x"
@@ -55,7 +62,7 @@ static int indexes_add(struct indexes *in, sqlite3_stmt *s)
         .keys = indexes_text_of(s, 5),
         .finds = is_table ? indexes_text_of(s, 6) : NULL,
         .has_like = sqlite3_column_int(s, 7) != 0,
-        .has_virtual_column = sqlite3_column_int(s, 8) != 0,
+        .has_computed_column = sqlite3_column_int(s, 8) != 0,
     };
     if (!i->name || !i->table || !i->columns || !i->keys || (is_table && !i->finds))
         return SQLITE_NOMEM;
@@ -82,7 +89,7 @@ static int indexes_note_sql(struct index *i, const char *sql)
 {
     const char *condition = index_sql_condition(sql);
 
-    i->is_stable = !i->has_virtual_column && index_sql_is_stable(sql);
+    i->is_stable = !i->has_computed_column && index_sql_is_stable(sql);
     if (condition) i->condition = strdup(condition);
     return condition && !i->condition ? SQLITE_NOMEM : SQLITE_OK;
 }

@@ -12,7 +12,7 @@ from switching import EARLIER, KEEP, release, rules_of, sqlite_of, wait_switched
 pytestmark = [pytest.mark.usefixtures("brisk"), pytest.mark.skipif(SANITIZED, reason="sanitizer builds link no frozen program")]
 
 COLUMNS = {"a": "", "i": "INT", "r": "REAL", "n": "NUMERIC", "t": "TEXT", "c": "TEXT COLLATE NOCASE", "p": "COLLATE RTRIM", "b": "BLOB"}
-ADDED = {"d": "REAL DEFAULT 9007199254740993", "e": "TEXT DEFAULT 0.1", "f": "NUMERIC DEFAULT '1e2'"}
+ADDED = {"d": "INT DEFAULT 9007199254740993", "e": "TEXT DEFAULT 0.1", "f": "NUMERIC DEFAULT '1e2'"}
 LITERALS = ["NULL", "TRUE", "FALSE", "0", "-0.0", "1", "-1", "0.1", "52.52", "1e2", "1e22", "1e23", "1e999", "-1e999", "0.30000000000000004",
             "0.3333333333333333", "123456789012345678901234567890", "9007199254740993", "9223372036854775807",
             "-9223372036854775808", "9223372036854775808", "0x10", "1_000", "''", "'a'", "'A'", "'a '", "'Äß'", "'1'", "' 1 '", "'1.0'", "'0.1'", "'1e2'",
