@@ -16,6 +16,7 @@ The other modes measure this build beside the machine's limits.
     make bench ARGS="--mode big"     a database of 500 MB (--megabytes 2000) beside copying its file, see big.py
     make bench ARGS="--mode vectors" a vector search beside sqlite-vec, see vectors.py; about a minute
     make bench ARGS="--mode cancel"  how soon a cancel takes effect, and what verdicts cost long writes
+    make bench ARGS="--mode switch"  how long the switch to the next SQLite pauses writes
     make bench ARGS="--mode run"     Django and Python's sqlite3 under rqlite-run, beside PostgreSQL and a file
     make bench ARGS="--mode leases"  read leases, and rqlite-run --replica beside a file and PostgreSQL
     make bench ARGS="--mode pages --megabytes 1000"  rqlite-run --pages: reads, commits, takeovers and memory
@@ -62,6 +63,7 @@ import slow_links
 import stalls
 import statement_stats
 import steady
+import switch
 import vectors
 import watchers
 from compare import command as compare
@@ -315,7 +317,7 @@ def main():
     ap.add_argument("--seconds", type=float, help="length of one run (default 4; in --mode overload 20; in --mode steady 40; in the comparison 5, and rounded up)")
     ap.add_argument("--only", default="", help="workloads of the comparison, separated by commas, with * as a wildcard: "
                     + ", ".join(compare.WORKLOADS) + ". Any other word selects workloads of --mode all")
-    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "vectors", "cancel", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "overload", "steady", "network", "far-application", "all", "compare"],
+    ap.add_argument("--mode", choices=["memory", "disk", "cluster", "changes", "big", "scans", "vectors", "cancel", "switch", "stats", "run", "leases", "pages", "large", "footprint", "maintenance", "overload", "steady", "network", "far-application", "all", "compare"],
                     help="all is the first four")
     ap.add_argument("--megabytes", type=int, help="size of the database of --mode big, pages and maintenance (default 500), and steady (1000)")
     ap.add_argument("--where", choices=["disk", "memory", "both"], default="both", help="its nodes keep it there")
@@ -362,6 +364,8 @@ def main():
                 scans.run_scans(sys.modules[__name__], base, opts, report)
             elif mode == "cancel":
                 cancel.run_cancel(base, report)
+            elif mode == "switch":
+                switch.run_switch(base, report)
             elif mode == "stats":
                 statement_stats.run_stats(base, opts, report)
             elif mode == "run":
