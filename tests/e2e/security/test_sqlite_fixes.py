@@ -86,6 +86,7 @@ def test_fts5_secure_delete_stays_within_a_corrupt_page(memcheck, corrupt):
 
 FTS5 = "CREATE VIRTUAL TABLE f USING fts5(a, b); INSERT INTO f VALUES('x y', 'z');"
 CORRUPT = "end 267 1 database disk image is malformed"
+CORRUPT_FTS5 = 'end 267 1 fts5: corruption in table "f"'
 KEY = "k" * 200
 LONG_PATH = f"""json_each('{{"{KEY}": {{"{KEY * 9}": 1}}}}', '$.{KEY}')"""
 # Cursor IDs count from 1.
@@ -113,13 +114,13 @@ INVALID = {
         f"CREATE VIRTUAL TABLE f USING fts5(a, b); INSERT INTO f(f, rank) VALUES('pgsz', 32); INSERT INTO f(a) VALUES('{'x ' * 1010}')",
         "UPDATE f_data SET block = unhex(substr(hex(block), 1, 62) || 'FF') WHERE id > 10 AND hex(block) LIKE '00000020%03'",
         "SELECT count(*) FROM f('a: x')",
-    ], [CORRUPT]),
+    ], [CORRUPT_FTS5]),
     "descending_columns": ([
         f"CREATE VIRTUAL TABLE f USING fts5({', '.join(f'c{i}' for i in range(110))}, detail=column)",
         f"INSERT INTO f VALUES({', '.join(['7'] * 110)})",
         f"UPDATE f_data SET block = unhex(replace(hex(block), '{'03' * 108}', '{'060000' * 36}')) WHERE id > 10",
         "SELECT count(*) FROM f('{c0 c4}: 7')",
-    ], ["1"]),
+    ], [CORRUPT_FTS5]),
     "combined_expressions": ([FTS5, f"SELECT * FROM f WHERE f MATCH 'x{' NOT q' * 256}' AND f MATCH 'y'"], ["end 1 1 SQL logic error"]),
     "moved_path": ([f"SELECT root, length(fullkey) FROM {LONG_PATH}"], [f"'$.{KEY}',2003"]),
     "truncated_node": ([
