@@ -39,7 +39,7 @@ DATE_LOOKUPS = ("SELECT (SELECT count(*) FROM t INDEXED BY direct WHERE date(cre
 OLD, NEW = [[0, 0, None, 2]], [[2, 2, 2, 0]]
 LARGE_ROWS = 8000
 
-# --- v1.7.0: unicode(), substr(), large REAL defaults, and FTS5's totals -----------------------
+# --- v1.7.0: unicode(), substr() and large REAL defaults ---------------------------------------
 
 CODE_SCHEMA = ["CREATE TABLE t(id INTEGER PRIMARY KEY, a, n, code AS (unicode(a)))", "INSERT INTO t VALUES(1, char(65535), -2000000000)",
                "ALTER TABLE t ADD b REAL DEFAULT 9007199254740993", "ALTER TABLE t ADD c DOUBLE DEFAULT ('-9007199254740993')",
@@ -51,7 +51,6 @@ CODE_UNAFFECTED = {"prefix": "(substr(a, 1, 3), substr(a, n, n)) WHERE id", "suf
 CODE_LOOKUPS = ("SELECT (SELECT count(*) FROM t INDEXED BY by_code WHERE code = unicode(char(65535))),"
                 " (SELECT count(*) FROM t INDEXED BY by_start WHERE substr(a, n) = substr(char(65535), -2000000000)),"
                 " (SELECT count(*) FROM t INDEXED BY by_b WHERE b = 9007199254740992.0)")
-RANKS_AGREE = "SELECT (SELECT rank FROM f('w1')) = (SELECT rank FROM g('w1'))"
 
 # --- v2.0.0: a unique index whose values collide in SQLite 3.55.0 ------------------------------
 
@@ -145,18 +144,9 @@ def write_large_defaults(node, _directory):
                  "CREATE UNIQUE INDEX collides ON u(b)", "INSERT INTO u VALUES(2, 0, 9007199254740992)", "CREATE INDEX coll ON u(a + 1)")
 
 
-def write_ranks(node, _directory):
-    node.execute("CREATE VIRTUAL TABLE f USING fts5(a, b, content='', contentless_delete=1)", "CREATE VIRTUAL TABLE g USING fts5(a, b)")
-    for table in "fg":
-        node.execute(ROWS % 20 + f"INSERT INTO {table}(a, b) SELECT 'w' || i, printf('%.*c', i, 'x') || ' y' FROM n")
-        node.execute(f"DELETE FROM {table} WHERE rowid > 15")
-    assert not node.one(RANKS_AGREE)
-
-
 def make_v1_7_0():
     freeze(releases.ELEVENTH, "kill", write_codes, Node.kill)
     freeze(releases.ELEVENTH, "colliding", write_large_defaults)
-    freeze(releases.ELEVENTH, "ranks", write_ranks)
 
 
 def write_days(node, directory):

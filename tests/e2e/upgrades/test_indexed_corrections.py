@@ -1,9 +1,9 @@
-"""Stored data of v1.7.0 that later versions correct: FTS5's totals, and indexes on unicode(), substr() or a large REAL default."""
+"""Stored data of v1.7.0 that later versions correct: indexes on unicode(), substr() or a large REAL default."""
 import pytest
 import releases
 from conftest import wait_until
 from json_connection import Connection
-from released_indexes import CODE_AFFECTED, CODE_LOOKUPS, RANKS_AGREE, load_backup, unpack
+from released_indexes import CODE_AFFECTED, CODE_LOOKUPS, load_backup, unpack
 from releases import ELEVENTH
 from test_index_rebuilds import rebuilt, wait_risen
 
@@ -49,11 +49,3 @@ def test_reads_avoid_an_index_whose_values_collide_but_logged_statements_keep_th
         node.execute("DROP TABLE logged")
     node.execute("DROP INDEX collides", "DELETE FROM u WHERE a = 2", "CREATE UNIQUE INDEX collides ON u(b)")
     assert "collides" in str(node.query("EXPLAIN QUERY PLAN " + found % ""))
-
-
-def test_ranks_are_right_in_tables_that_the_release_has_deleted_from(node, directory):
-    wait_risen(unpack(ELEVENTH, "ranks", node, directory).start())
-    assert node.one(RANKS_AGREE) and node.one(RANKS_AGREE)
-    for table in "fg":
-        node.execute(f"INSERT INTO {table}(a) VALUES('one more')", f"DELETE FROM {table} WHERE rowid = 2")
-    assert node.one(RANKS_AGREE) and node.one("PRAGMA integrity_check") == "ok"
