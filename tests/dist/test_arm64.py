@@ -8,6 +8,7 @@ import releases
 from conftest import CALM, wait_until
 from old_system import Root, sysroot, unpack, write_script
 from releases import FIFTH, FIRST, MODES, SECOND, rows, since
+from switching import wait_switched
 from test_extensions import NUMBER
 from test_old_data import addresses  # noqa: F401 (fixture)
 from test_released_data import check_survives_restarts, open_fixture
@@ -59,6 +60,7 @@ def test_a_mixed_cluster_opens_released_directories_and_stays_equal_under_either
         node.program, node.flags, node.timeouts = servers[arch], flags, CALM
         cluster.nodes.append(node)
     releases.start_all(cluster)
+    wait_switched(*cluster.nodes)
     for node in cluster.nodes:
         wait_until(lambda node=node: rows(node) == expected, "the released rows on node " + node.id)
 

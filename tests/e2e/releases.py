@@ -18,6 +18,7 @@ import pytest
 
 import tiers
 from conftest import BRISK, CALM, ROOT, SANITIZED, Cluster, Node, wait_until
+from switching import wait_switched
 import version17  # after conftest, which makes the test files importable
 import version18
 import version19
@@ -332,9 +333,8 @@ def wait_equal_hashes(cluster):
 def wait_content_check(cluster):
     """Wait until nodes upgraded from format 1 have compared their rows and repaired any difference."""
     wait_until(lambda: any(pathlib.Path(n.in_data("content-checked")).exists() for n in cluster.nodes), "the content check")
+    wait_switched(*cluster.nodes)
     wait_equal_hashes(cluster)
-    for node in cluster.nodes:
-        node.wait_ready()
 
 
 def main():

@@ -7,8 +7,8 @@ import releases
 from conftest import wait_until
 from released_indexes import AFFECTED, DATE_LOOKUPS, LARGE_ROWS, NEW, load_backup, unpack
 from releases import NINTH, TENTH
+from switching import wait_switched
 from test_full_disks import small_disk  # noqa: F401 (fixture)
-from test_old_build import wait_node_upgraded
 from zones import IN_BERLIN, IN_UTC, LOCAL, with_zone
 
 pytestmark = pytest.mark.exhaustive
@@ -23,7 +23,7 @@ def rebuilt(node):
 
 
 def wait_risen(node):
-    wait_node_upgraded(node)
+    wait_switched(node)
     node.execute("CREATE TABLE IF NOT EXISTS risen(a)")
 
 

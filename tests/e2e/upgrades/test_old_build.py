@@ -1,5 +1,4 @@
 """E7: the latest release and this build's frozen program work in one cluster."""
-import contextlib
 import http.client
 import sqlite3
 import threading
@@ -9,7 +8,7 @@ import pytest
 import version17
 import version18
 from conftest import RQLITED, wait_until
-from releases import NEWEST
+from switching import wait_switched
 
 NEW = RQLITED
 
@@ -42,21 +41,8 @@ def lead(cluster, node):
     wait_until(leads, "node %s to lead" % node.id)
 
 
-def wait_node_upgraded(node):
-    """Until it has switched, and writes have the newest state machine version."""
-    def is_upgraded():
-        with contextlib.suppress(OSError, http.client.HTTPException):
-            response = node.get("/status?key=store.rules.in_use")
-            return response.status == 200 and response.json == NEWEST
-        return False
-
-    wait_until(is_upgraded, f"the newest state machine version on node {node.id}")
-    node.wait_ready()
-
-
 def wait_upgraded(cluster):
-    for node in cluster.alive():
-        wait_node_upgraded(node)
+    wait_switched(*cluster.alive())
 
 
 def restores(node):

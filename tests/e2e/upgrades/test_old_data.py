@@ -9,6 +9,7 @@ import pytest
 
 import releases
 from conftest import E2E
+from switching import wait_switched
 
 HERE = os.path.join(E2E, "old_data")
 BUILDS = sorted({os.path.basename(f).split("-")[0] for f in glob.glob(os.path.join(HERE, "*-memory.tar.xz"))})
@@ -84,8 +85,7 @@ def test_a_cluster_of_an_earlier_build_goes_on(cluster, directory, addresses, bu
         node.data = os.path.join(directory, str(i))
         cluster.nodes.append(node)
         node.launch()
-    for node in cluster.nodes:
-        node.wait_ready()
+    wait_switched(*cluster.nodes)
     cluster.wait_voters(3)
     cluster.wait_secret()  # which v1 did not have
     if build == "v1":

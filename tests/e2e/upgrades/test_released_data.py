@@ -16,6 +16,7 @@ import version25
 from conftest import run, wait_until
 from followers import Stream
 from releases import EIGHTH, ELEVENTH, FIFTH, FIRST, MODES, NINTH, PINNED_SQLITE, SECOND, SIXTH, THIRD, TWELFTH, files, released_binary, rows, since, unpack
+from switching import wait_switched
 from test_old_build import upgrade_under_writes
 
 addresses = test_old_data.addresses
@@ -224,6 +225,7 @@ def test_a_configuration_keeps_its_read_lease_holders(addresses, cluster, direct
     assert {holder["id"]: holder["period_seconds"] for holder in holders} == {"2": 2, "3": 3}
     cluster[1].kill()
     releases.start_all(cluster)
+    wait_switched(*cluster.nodes)
     wait_until(lambda: lease(cluster[2])["held"] and lease(cluster[3])["held"], "read leases")
     for node in cluster.nodes:
         wait_until(lambda node=node: rows(node) == expected, "the rows on node " + node.id)
@@ -239,6 +241,7 @@ def test_assigned_roles_still_override_the_flags(addresses, cluster, directory, 
         cluster.nodes.append(releases.place(cluster.make_node(i), directory))
         cluster.nodes[-1].flags = flags
     releases.start_all(cluster)
+    wait_switched(*cluster.nodes)
     for node in cluster.nodes[1:]:
         node.wait_log("keeps its assigned role")
         wait_until(lambda node=node: rows(node) == expected, "the rows on node " + node.id)
