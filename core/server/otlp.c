@@ -24,7 +24,7 @@ struct otlp {
     struct otlp_sender from;
     struct arena arena; /* of the headers */
     const char *headers[GRPC_METADATA_MAX];
-    atomic_bool running;
+    atomic_bool running, pushes_last;
 };
 
 /* A file that is wrong is better found at the start than in the log. */
@@ -149,7 +149,7 @@ static void otlp_run(void *arg)
     uint64_t first_ns = chore_now_ns();
 
     while (otlp_wait(o, first_ns)) otlp_push(o, false);
-    otlp_push(o, true);
+    if (atomic_load(&o->pushes_last)) otlp_push(o, true);
 }
 
 enum err otlp_start(struct otlp *o, const struct otlp_sender *from, struct why *why)
@@ -167,9 +167,10 @@ enum err otlp_start(struct otlp *o, const struct otlp_sender *from, struct why *
     return ERR_OK;
 }
 
-bool otlp_stop(struct otlp *o)
+bool otlp_stop(struct otlp *o, bool pushes_last)
 {
     if (!o) return true;
+    atomic_store(&o->pushes_last, pushes_last);
     atomic_store(&o->running, false);
     chore_stop(&o->chore);
     if (chore_join(&o->chore, STOP_MS)) return true;

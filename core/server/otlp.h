@@ -31,9 +31,9 @@ MUST_USE enum err otlp_open(struct otlp **out, const struct otlp_options *option
 /* What from points to is borrowed until otlp_free(). */
 MUST_USE enum err otlp_start(struct otlp *o, const struct otlp_sender *from,
                              struct why *why);
-/* Gives up a push that is under way, and makes the last one; 5 s at most.  False: as
+/* Gives up a push that is under way, and may make a last one; 5 s at most.  False: as
  * chore_join().  NULL is allowed, here and in the next two. */
-bool otlp_stop(struct otlp *o);
+bool otlp_stop(struct otlp *o, bool pushes_last);
 void otlp_free(struct otlp *o);
 
 /* Any thread: "otlp_metrics" into root. */

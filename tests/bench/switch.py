@@ -1,9 +1,12 @@
 """How long the switch to the next SQLite pauses writes: `make bench ARGS="--mode switch"`."""
+import contextlib
+import http.client
 import json
 import signal
 import statistics
 import sys
 import tempfile
+import threading
 from typing import Any
 
 import nodes
@@ -21,6 +24,12 @@ def sqlite_of(node: Any) -> str:
     return str(json.loads(node.get("/status?key=store.sqlite3.version")[1]))
 
 
+def queue_writes(node: Any, enough: threading.Event) -> None:
+    while not enough.wait(0.01):
+        with contextlib.suppress(OSError, http.client.HTTPException, SystemExit):
+            node.post("/db/execute?queue", ["INSERT INTO t VALUES(0)"])
+
+
 def pause(base: str, flags: list[str]) -> float:
     """A read replica holds the switch back, so that no voter restarts during the measurement."""
     cluster = nodes.Cluster(base, [KEEP, *flags])
@@ -35,7 +44,11 @@ def pause(base: str, flags: list[str]) -> float:
     for node in [*cluster.nodes, replica]:
         node.settle()
     earlier = sqlite_of(replica)
+    enough = threading.Event()
+    for node in cluster.nodes:
+        threading.Thread(target=queue_writes, args=(node, enough), daemon=True).start()
     longest = float(nodes.gap(cluster, lambda _: replica.stop(signal.SIGKILL), watch_s=10))
+    enough.set()
     if earlier in map(sqlite_of, cluster.nodes):
         sys.exit("the cluster has not switched")
     nodes.kill_nodes()

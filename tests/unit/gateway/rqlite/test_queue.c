@@ -684,6 +684,20 @@ static void what_is_left_is_written_at_the_end(void **state)
     assert_string_equal(asked(), "execute own a() b()\n");
 }
 
+static void a_paused_queue_does_not_retry_at_the_end(void **state)
+{
+    (void)state;
+    start(100, 1, 0, false);
+    assert_true(gateway_pause_queue(f.gateway, true));
+    f.fail = ERR_NO_LEADER;
+    const int fd = send_queued("/db/execute?queue", "[\"a\"]");
+
+    fake_wait_calls(&f, 1);
+    close(fd);
+    fake_stop(&f);
+    assert_in_range(f.calls, 1, 10); /* a queue that is not paused tries 50 times */
+}
+
 static void numbers_rise_over_all_connections(void **state)
 {
     uint64_t last = 0;
@@ -746,6 +760,7 @@ int main(void)
         cmocka_unit_test(failed_statements_are_counted_and_do_no_harm),
         cmocka_unit_test(a_full_queue_makes_requests_wait),
         cmocka_unit_test(what_is_left_is_written_at_the_end),
+        cmocka_unit_test(a_paused_queue_does_not_retry_at_the_end),
         cmocka_unit_test(numbers_rise_over_all_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
