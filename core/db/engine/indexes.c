@@ -128,6 +128,12 @@ int indexes_read_sql(sqlite3 *sqlite, struct indexes *in)
     return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+bool indexes_may_differ(const struct index *i)
+{
+    return i->computed &&
+           (!i->is_stable || (i->condition && index_sql_tests_value(i->condition)));
+}
+
 void indexes_fini(struct indexes *in)
 {
     for (size_t i = 0; i < in->n; i++) {

@@ -76,6 +76,22 @@ static int schema_copy_add_pages(sqlite3 *sqlite, const char *copy, size_t len)
     return rc;
 }
 
+/* Within the 1,000 bytes that the frozen program reports. */
+static void schema_copy_name_indexes(const struct indexes *in, struct buf *out)
+{
+    enum { NAMES_BYTES = 850 };
+    size_t more = 0;
+
+    for (const struct index *i = in->all; i < in->all + in->n; i++) {
+        if (!i->computed || i->is_stable) continue;
+        if (out->len < NAMES_BYTES)
+            buf_printf(out, "%s%.100s", out->len ? ", " : "", i->name);
+        else
+            more++;
+    }
+    if (more) buf_printf(out, " and %zu more", more);
+}
+
 enum err schema_copy_open(const char *copy, size_t len, struct buf *indexes,
                           struct why *why)
 {
@@ -93,9 +109,7 @@ enum err schema_copy_open(const char *copy, size_t len, struct buf *indexes,
         rc = sqlite3_exec(sqlite, "PRAGMA writable_schema = RESET", NULL, NULL, NULL);
     if (!rc) rc = indexes_read(sqlite, &in);
     if (!rc) rc = indexes_read_sql(sqlite, &in);
-    for (const struct index *i = in.all; i < in.all + in.n; i++)
-        if (i->computed && !i->is_stable)
-            buf_printf(indexes, "%s%s", indexes->len ? ", " : "", i->name);
+    schema_copy_name_indexes(&in, indexes);
     const enum err e = rc ? why_set(why, ERR_SQL, "%s", sqlite3_errmsg(sqlite)) : ERR_OK;
 
     indexes_fini(&in);

@@ -60,12 +60,20 @@ def test_the_indexes_that_need_no_check_are_right_after_the_switch(node, seed):
     assert [sql for n, sql in enumerate(expressions) if extra_entries(node, f"partial_{n}", sql)] == []
 
 
+def test_a_long_list_of_indexes_says_how_many_it_omits(node):
+    node.start(KEEP).execute("CREATE TABLE t(d)", *(f"CREATE INDEX by_day_{n} ON t(date(d))" for n in range(200)))
+    node.restart()
+    names, _, more = wait_until(lambda: rules_of(node).get("indexes_to_check"), "the indexes").partition(" and ")
+    assert more == f"{200 - len(names.split(', '))} more"
+
+
 def test_the_switch_rebuilds_the_wrong_indexes_and_no_others(node, mode):
     too_many, too_few = "date(d) = '2026-01-01'", "date(d) = '2026-01-02'"
     node.start(KEEP, *mode).execute(
         "CREATE TABLE t(d, name)", "INSERT INTO t VALUES('2026-01-01 24:00', 'Ann')", "CREATE INDEX by_day ON t(date(d))",
         f"CREATE INDEX too_many ON t(d) WHERE {too_many} -- a comment", f"CREATE INDEX too_few ON t(d) WHERE {too_few}",
         "CREATE INDEX in_list ON t(d) WHERE name IN ('ann' COLLATE NOCASE, 'x')", "CREATE INDEX still_right ON t(trim(d)) WHERE length(d)",
+        "CREATE TABLE w(k PRIMARY KEY, active) WITHOUT ROWID", "CREATE INDEX still_right_too ON w(k) WHERE active",
         "CREATE TABLE v AS SELECT 'inf' AS flag", "CREATE INDEX now_false ON v(flag) WHERE NOT flag",
         "CREATE TABLE u(d, day AS (date(d)))", "INSERT INTO u SELECT d FROM t", "CREATE INDEX through_column ON u(d) WHERE day > '2026-01-01'")
     wait_switched(release(node))
@@ -92,7 +100,15 @@ def restore_chain(node, directory):
 
 def restore_chain_at_start(node, directory):
     node.start("-auto-restore", releases.backup_config(directory))
-    assert not list(pathlib.Path(node.data).rglob("restored.sqlite*"))
+    assert not list(pathlib.Path(node.data).rglob("auto-restore.sqlite.*"))
+
+
+def load_later_backup(node, directory):
+    start_directory(node, directory)
+    node.execute("CREATE TABLE later(a)")
+    pathlib.Path(directory, "backup.db").write_bytes(node.get("/db/backup").body)
+    node.stop().data = f"{directory}/2"
+    load_backup(node, directory)
 
 
 def load_dump(node, directory):
@@ -101,7 +117,7 @@ def load_dump(node, directory):
     wait_switched(release(node))
 
 
-@pytest.mark.parametrize("way", [start_directory, load_backup, restore_chain, restore_chain_at_start, load_dump])
+@pytest.mark.parametrize("way", [start_directory, load_backup, load_later_backup, restore_chain, restore_chain_at_start, load_dump])
 @pytest.mark.parametrize("end", ["kill", pytest.param("stop", marks=pytest.mark.exhaustive)])
 def test_rows_that_now_collide_in_a_unique_index_are_kept(node, directory, way, end):
     releases.unpack(f"{releases.TWELFTH}-indexes-colliding-{end}", directory)
