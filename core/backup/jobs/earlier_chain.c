@@ -37,7 +37,7 @@ enum err earlier_chain_fetch(const struct restorer_fetch *f, struct why *why)
         "rqlited", "restore",          "-from",    f->config_path, "-history",
         history,   "-extensions-path", extensions, "--",           dir,
         NULL};
-    struct why last = {.text = "the frozen program has crashed"};
+    struct why last = {.text = "it printed nothing"};
 
     snprintf(history, sizeof history, "%016" PRIx64, f->history);
     if (node->n_extensions)
@@ -52,5 +52,11 @@ enum err earlier_chain_fetch(const struct restorer_fetch *f, struct why *why)
     earlier_chain_relay(output, f->chore->logger, &last);
     if (e) return e;
     snprintf(result, sizeof result, "%s/" RESTORE_FILE, dir);
-    return rename(result, f->path) == 0 ? ERR_OK : why_set(why, ERR_IO, "%s", last.text);
+    const bool is_restored = rename(result, f->path) == 0;
+
+    rmdir(dir);
+    return is_restored
+               ? ERR_OK
+               : why_set(why, ERR_IO, "the frozen program ended without a result: %s",
+                         last.text);
 }

@@ -40,6 +40,7 @@
 #include "core/backup/incremental/origin.h"
 #include "core/backup/incremental/replay.h"
 #include "core/backup/incremental/scan.h"
+#include "core/fsm/apply/command.h"
 #include "core/net/rpc/frame.h"
 #include "core/node/runtime/node.h"
 #include "core/node/duties/past.h"
@@ -60,6 +61,8 @@ struct incremental {
     struct node *node;
     struct object_head head; /* what this node says of itself */
     uint32_t made;
+    struct object_head earlier_head; /* the same two of the frozen program, if any */
+    uint32_t earlier_made;
 
     struct catalog catalog;
     uint64_t listed_term; /* in which that was listed; 0 = never */
@@ -363,14 +366,19 @@ static enum err incremental_write_log(struct incremental *k, struct object_write
 {
     const struct past_reader reader = {incremental_put_entry, w, &k->r->chore->stop};
     const struct link *end = k->chain.n ? catalog_last(&k->chain) : NULL;
+    const bool is_earlier = to < k->mark.barrier;
+    /* No program can replay across the barrier, so a base must come between. */
+    const uint64_t first =
+        is_earlier ? k->mark.first_of_any : MAX(k->mark.first, k->mark.barrier + 1);
     struct link l;
     enum err e;
 
-    if (!end || end->sum != k->vouched_sum || end->to + 1 < k->mark.first)
+    if (!end || end->sum != k->vouched_sum || end->to + 1 < first)
         return why_set(why, ERR_NOT_FOUND, "the log begins later");
     l = incremental_next(k, end, to, hash, time_ns);
+    if (is_earlier) l.made = k->earlier_made;
     if (incremental_is_reserved(k)) incremental_follow_image(&l, &k->job.link);
-    e = incremental_open(k, w, &l, &k->head, why);
+    e = incremental_open(k, w, &l, is_earlier ? &k->earlier_head : &k->head, why);
     if (!e) e = past_read(node_past(k->node), l.from + 1, to, &reader, why);
     return e ? e : object_end(w, why);
 }
@@ -439,6 +447,48 @@ static enum err incremental_add_log(struct incremental *k, struct why *why)
     if (!e) e = incremental_upload_log(k, &w, why);
     object_writer_fini(&w);
     return e;
+}
+
+static enum err incremental_take_time(void *earliest_ns, const struct raft_entry *e,
+                                      uint64_t hash, bool skipped, struct why *why)
+{
+    uint64_t *time_ns = earliest_ns;
+    struct command c;
+    struct arena a;
+
+    (void)hash;
+    if (skipped || !command_is_write(e->type)) return ERR_OK;
+    arena_init(&a, 0);
+    const enum err result = command_decode(&c, &a, e->type, e->payload, why);
+
+    if (!result && c.time_ns) *time_ns = MIN(*time_ns, c.time_ns - 1);
+    arena_fini(&a);
+    return result;
+}
+
+/* Uploads the entries that the frozen program had yet to upload at the switch. Their state lasts until
+ * the first write after the barrier. */
+static enum err incremental_add_earlier_log(struct incremental *k, struct why *why)
+{
+    const struct past_mark *m = &k->mark;
+    const struct link *end = k->chain.n ? catalog_last(&k->chain) : NULL;
+    uint64_t time_ns = m->time_ns;
+    const struct past_reader reader = {incremental_take_time, &time_ns,
+                                       &k->r->chore->stop};
+    struct object_writer w = {0};
+
+    if (!end || end->made != k->earlier_made || end->to + 1 >= m->barrier ||
+        m->index < m->barrier || k->job.step != IMAGE_IDLE)
+        return ERR_OK;
+    const uint64_t to = m->barrier - 1;
+    enum err e = past_read(node_past(k->node), m->barrier, m->index, &reader, why);
+
+    if (!e)
+        e = incremental_write_log(k, &w, to, past_hash_at(node_past(k->node), to),
+                                  MAX(time_ns, end->time_ns), why);
+    if (!e) e = incremental_upload_log(k, &w, why);
+    object_writer_fini(&w);
+    return e == ERR_NOT_FOUND ? ERR_OK : e;
 }
 
 /* --- images ------------------------------------------------------------------------- */
@@ -532,7 +582,7 @@ static void incremental_say_image(const struct incremental *k, const struct link
     logger_info(logger, "uploader",
                 "history %016" PRIx64 " has a new %s, at entry %" PRIu64, l->history,
                 link_kind_name(l->kind), l->to);
-    if (l->image && l->from < l->to)
+    if (l->image && l->from < l->to && l->from + 1 != k->mark.barrier)
         logger_warn(logger, "uploader",
                     "entries %" PRIu64 " to %" PRIu64
                     " had left the log before they could be uploaded: no point among "
@@ -718,7 +768,8 @@ static enum err incremental_round(struct uploader_round *r, struct why *why)
 
     /* A database that nobody has written to is never the newest backup. */
     if (!e && k->mark.changed_index > 0) {
-        e = incremental_go_on(k, why);
+        e = incremental_add_earlier_log(k, why);
+        if (!e) e = incremental_go_on(k, why);
         if (!e) r->index = catalog_last(&k->chain)->to;
         /* Every round that adds objects also deletes, or expired ones would pile up. */
         if (!e)
@@ -745,23 +796,35 @@ static bool incremental_is_urgent(struct uploader_round *r)
             past_log_bytes(node_past(k->node)) - k->log_bytes >= URGENT_BYTES);
 }
 
+/* Fills the head of the objects that this SQLite writes, and returns their `made`. */
+static uint32_t incremental_describe(const struct incremental *k,
+                                     struct object_head *head, const char *sqlite)
+{
+    const struct net_settings *settings = past_settings(node_past(k->node));
+    const struct archive_config *c = k->r->config;
+    uint8_t rest[9] = {settings->foreign_keys};
+
+    head->extensions = settings->extensions;
+    head->foreign_keys = settings->foreign_keys;
+    snprintf(head->sqlite, sizeof head->sqlite, "%s", sqlite);
+    put_le64(rest + 1, settings->extensions);
+    /* New recipients get a new base, so that restoring from there on needs no old key. */
+    return crc32c(crc32c(0, rest, sizeof rest), sqlite, strlen(sqlite)) ^
+           (c->store.keys ? age_recipients_checksum(c->store.keys) : 0);
+}
+
 static enum err incremental_start(struct uploader_round *r, struct why *why)
 {
     struct incremental *k = r->own = calloc(1, sizeof *k);
-    const struct net_settings *settings = past_settings(node_past(r->chore->node));
-    uint8_t rest[9] = {settings->foreign_keys};
+    const char *predecessor =
+        past_options(node_past(r->chore->node))->succession.predecessor;
 
     if (k == NULL) return why_set(why, ERR_NOMEM, "out of memory");
     k->r = r;
     k->node = r->chore->node;
-    k->head.extensions = settings->extensions;
-    k->head.foreign_keys = settings->foreign_keys;
-    snprintf(k->head.sqlite, sizeof k->head.sqlite, "%s", db_sqlite_version());
-    put_le64(rest + 1, settings->extensions);
-    k->made =
-        crc32c(crc32c(0, rest, sizeof rest), k->head.sqlite, strlen(k->head.sqlite));
-    /* New recipients get a new base, so that restoring from there on needs no old key. */
-    if (r->config->store.keys) k->made ^= age_recipients_checksum(r->config->store.keys);
+    k->made = incremental_describe(k, &k->head, db_sqlite_version());
+    if (predecessor)
+        k->earlier_made = incremental_describe(k, &k->earlier_head, predecessor);
     past_keep_log(node_past(k->node)); /* on all nodes: any may lead next */
     const enum err e = image_job_init(&k->job, r->config, why);
     const enum err pruning = pruner_init(&k->pruner, r->config, r->chore->logger, why);

@@ -10,6 +10,7 @@
 #include "core/db/engine/uploads.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/skip.h"
+#include "core/net/rpc/frame.h"
 #include "core/net/rpc/loop.h"
 #include "core/node/repair/heal.h"
 #include "core/node/snapshotter/snapshots.h"
@@ -56,8 +57,9 @@ static void past_deliver_look(struct mail *mail, void *host)
     /* An entry counts as a change as soon as it is begun. */
     if (m->changed_index > m->index) m->changed_index = m->index;
     m->data_index = MIN(db_data_index(p->o.db), m->index);
-    m->first = MAX(raft_first_index(p->o.raft),
-                   MAX(p->o.withheld_to, staged_index(p->o.snapshots)) + 1);
+    m->first_of_any = MAX(raft_first_index(p->o.raft), staged_index(p->o.snapshots) + 1);
+    m->first = MAX(m->first_of_any, p->o.withheld_to + 1);
+    m->barrier = p->o.settings->barrier.index;
     m->term = raft_term(p->o.raft);
     m->cluster_id = state_identity(p->o.state)->cluster_id;
     if (state_obstacle(p->o.state, ACCESS_EXPORT) || !member_caught_up(p->o.member) ||

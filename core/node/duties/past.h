@@ -56,6 +56,8 @@ struct past_mark {
     uint64_t changed_index; /* as db_changed_index() */
     uint64_t data_index;    /* as db_data_index() */
     uint64_t first;         /* the first entry in the log that other nodes may apply */
+    uint64_t first_of_any;  /* the same, whatever their settings and their SQLite */
+    uint64_t barrier;       /* earlier entries belong to the previous SQLite; 0 = none */
     uint64_t term, cluster_id;
     uint64_t trust, taken_ms; /* for past_confirm() */
 };

@@ -1,12 +1,14 @@
 """The switch of a cluster to the next SQLite (core/node/duties/succession.md)."""
 import contextlib
+import datetime
 import json
 import pathlib
 import signal
+import socket
 
 import pytest
 import releases
-from conftest import RQLITED, SANITIZED, build_for_tests, wait_until
+from conftest import RQLITED, SANITIZED, build_for_tests, run, wait_until
 from switching import EARLIER, KEEP, release, rules_of, sqlite_of, wait_held_back, wait_switched
 from test_disk_faults import Disk, library  # noqa: F401 (a fixture)
 from test_old_build import SCHEMA, Writer, add, check_equal, lead, restores
@@ -324,3 +326,39 @@ def test_a_signal_during_the_switch_ends_the_process(node, new, library, directo
     assert node.wait_end() == 0
     assert node.log().count("rqlited starting") == 1
     assert node.start().one("SELECT * FROM t") == 7 and sqlite_of(node) != EARLIER
+
+
+def restored(config, make_node, *until):
+    node = make_node()
+    status, _, error = run("restore", "-from", config, *until, node.data)
+    assert status == 0, error
+    return [v for v, in node.start().query("SELECT v FROM t")]
+
+
+def test_every_write_before_the_switch_is_restorable_and_no_log_crosses_it(node, make_node, directory):
+    config = pathlib.Path(releases.backup_config(directory))
+    config.write_text(config.read_text().replace("50ms", "1h"))
+    node.start(KEEP).execute("CREATE TABLE t AS SELECT 'base' AS v")
+    node.restart(KEEP, "-auto-backup", str(config)).wait_log("has a new base")
+    days = ["INSERT INTO t VALUES(date('2026-01-01 24:00'))", "INSERT INTO t VALUES('last')"]
+    first, last = (node.post("/db/execute?raft_index", [sql]).json["raft_index"] for sql in days)
+    expected, before = [v for v, in node.query("SELECT v FROM t")], datetime.datetime.now(datetime.UTC).isoformat()
+    node.kill().flags = []
+    wait_switched(node.launch())
+    node.execute("INSERT INTO t VALUES('new')")
+    node.restart("-auto-backup", str(config)).wait_log("has a new base")
+    assert "had left the log" not in node.kill().log()
+    assert restored(config, make_node) == [*expected, "new"]
+    assert restored(config, make_node, "-until", str(first)) == expected[:-1]
+    assert restored(config, make_node, "-until", str(last)) == restored(config, make_node, "-until", before) == expected
+    max(pathlib.Path(directory, "store").rglob("*.base*")).unlink()
+    assert restored(config, make_node, "-until", before) == expected
+
+
+@both_halves
+def test_the_switch_does_not_wait_for_a_silent_collector(node, new):
+    with socket.create_server(("127.0.0.1", 0)) as collector:
+        node.program = new
+        node.start(KEEP).execute("CREATE TABLE t(a)")
+        wait_switched(node.stop().launch("-otlp-endpoint", f"127.0.0.1:{collector.getsockname()[1]}", "-otlp-insecure"))
+        assert "error exporting metrics" not in node.kill().log()
