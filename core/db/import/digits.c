@@ -82,12 +82,8 @@ static int digits_set(const struct digits_host *host, int digits)
 {
     int before = digits;
 
-#ifdef SQLITE_DBCONFIG_FP_DIGITS
-    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, 0, &before);
-    sqlite3_db_config(host->sqlite, SQLITE_DBCONFIG_FP_DIGITS, digits, NULL);
-#else
-    (void)host;
-#endif
+    sqlite3_test_control(SQLITE_TESTCTRL_FP_DIGITS, host->sqlite, 0, &before);
+    sqlite3_test_control(SQLITE_TESTCTRL_FP_DIGITS, host->sqlite, digits, NULL);
     return before;
 }
 

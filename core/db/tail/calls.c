@@ -207,7 +207,7 @@ static bool calls_step_original(sqlite3_context *ctx, int argc, sqlite3_value **
 {
     struct wrapper *w = sqlite3_user_data(ctx);
 
-    /* The authorizer does not see the functions in column defaults. */
+    /* The authorizer does not see every function of the schema. */
     if (w->is_feature)
         calls_doubt(w->calls, true, "%s%s()",
                     w->calls->names_feature ? "" : "a function in the schema, ", w->name);
