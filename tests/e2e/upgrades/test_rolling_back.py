@@ -82,7 +82,7 @@ def test_fewer_voters_return_on_their_own_directories(cluster, brisk, mode, vote
             for node in cluster.nodes:
                 node.program = release
                 assert node.launch().wait_end() == 1
-                assert "holds writes of a newer version" in node.log()
+                assert "was written with SQLite" in node.log()
             start_all(cluster, RQLITED)
     # The clients have stopped. Otherwise one of two voters keeps writes that it could not commit.
     expected = contents(backup(cluster.leader()))

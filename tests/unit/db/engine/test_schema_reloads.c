@@ -61,11 +61,11 @@ static bool write_parses(struct fixture *f, size_t which)
     const uint64_t before = *allowance_allocated();
 
     apply_write(f, which);
-    execute(f, "UPDATE t1 SET a = 2", NULL);
+    execute(f, "UPDATE t1 SET a = 2 WHERE id = 1", NULL);
     const uint64_t again = *allowance_allocated(), allocated = again - before;
 
     schema_changed(&f->db->schema);
-    execute(f, "UPDATE t1 SET a = 2", NULL);
+    execute(f, "UPDATE t1 SET a = 2 WHERE id = 1", NULL);
     return allocated > (*allowance_allocated() - again) / 2;
 }
 
@@ -75,7 +75,7 @@ static void ordinary_writes_parse_no_schema(void **state)
 
     (void)state;
     open_with_tables(&f, false);
-    execute(&f, "UPDATE t1 SET a = 2", NULL);
+    execute(&f, "UPDATE t1 SET a = 2 WHERE id = 1", NULL);
     for (size_t i = 0; i < sizeof WRITES / sizeof *WRITES; i++)
         if (write_parses(&f, i)) fail_msg("write %zu", i);
     fixture_close(&f);

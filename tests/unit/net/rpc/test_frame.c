@@ -217,13 +217,13 @@ static void a_hello_is_read_back_and_no_part_of_it_is_one(void **state)
     for (size_t cut = 0; cut < len; cut++) {
         uint8_t *p = exactly(bytes, cut);
 
-        bool whole = cut == as_client || cut == len - 22 || cut == len - 14 ||
-                     cut == len - 12 || cut == len - 10;
+        bool whole = cut == as_client || cut == len - 38 || cut == len - 30 ||
+                     cut == len - 28 || cut == len - 26 || cut == len - 16;
 
         assert_int_equal(frame_get_hello(&back, p, cut, &why),
                          whole ? ERR_OK : ERR_CORRUPT);
-        if (cut == len - 22) assert_int_equal(back.bound, 0); /* of older versions */
-        if (cut == len - 14) assert_int_equal(back.settings.rules, 0);
+        if (cut == len - 38) assert_int_equal(back.bound, 0); /* of older versions */
+        if (cut == len - 30) assert_int_equal(back.settings.rules, 0);
         free(p);
     }
 }
