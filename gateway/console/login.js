@@ -53,7 +53,8 @@ const Login = {
 
   /* A browser forgets its login when another one gets 401. Only XMLHttpRequest can give it one, on a route that refuses it. */
   async signOut() {
-    Transaction.leave(false);
+    /* The rollback needs the login that the next request replaces. */
+    await Promise.race([Transaction.leave(false), new Promise(resolve => setTimeout(resolve, POLL_TIMEOUT_MS))]);
     await new Promise(resolve => {
       const r = new XMLHttpRequest();
       r.open('GET', NODE + 'leader', true, 'signed-out', 'signed-out');

@@ -69,7 +69,7 @@ const Connection = {
 
   /* A request that outlives the page. */
   postLast(statements, option) {
-    fetch(NODE + 'db/request?' + this.query(option), {method: 'POST', keepalive: true, body: JSON.stringify(statements),
+    return fetch(NODE + 'db/request?' + this.query(option), {method: 'POST', keepalive: true, body: JSON.stringify(statements),
       headers: {...BY_PAGE, 'Content-Type': 'application/json'}}).catch(() => { /* the leader cleans up later */ });
   },
 };
@@ -184,11 +184,13 @@ const Transaction = {
   },
 
   /* The page goes, and the node need not wait for it.  The browser may bring the page back as it is. */
-  leave(mayReturn) {
+  async leave(mayReturn) {
     if (this.state === 'unsure') return;
-    if (!mayReturn && Connection.hasTemp) Connection.postLast([], 'close');
-    else if (this.state === 'open') Connection.postLast(['ROLLBACK']);
+    let sent;
+    if (!mayReturn && Connection.hasTemp) sent = Connection.postLast([], 'close');
+    else if (this.state === 'open') sent = Connection.postLast(['ROLLBACK']);
     if (this.state === 'open') this.become('lost', 'the page was left');
+    await sent;
   },
 };
 
