@@ -9,17 +9,23 @@
 #include "core/db/engine/index_sql.h"
 #include "core/db/sql/text.h"
 
-/* Of column c. SQLite before 3.55.0 did not round such a default in the index of older rows. */
-#define HAS_LONG_DEFAULT                                                                 \
-    "(c.dflt_value GLOB '*' || replace(hex(zeroblob(8)), 0, '[0-9]') || '*'"             \
-    " AND c.dflt_value NOT GLOB '*.*' AND (instr(upper(c.type), 'REAL')"                 \
-    " OR instr(upper(c.type), 'FLOA') OR instr(upper(c.type), 'DOUB')))"
+/* Of column c. In rows that precede the column, SQLite before 3.55.0 did not round a long integer
+ * to a REAL, and kept the spelling of a real number as TEXT. */
+#define TYPE_HAS(word) "instr(upper(c.type), '" word "')"
+#define HAS_CHANGED_DEFAULT                                                              \
+    "iif(c.dflt_value GLOB '*[.eE]*',"                                                   \
+    " c.dflt_value GLOB '[-+.0-9]*' AND (" TYPE_HAS("CHAR") " OR " TYPE_HAS(             \
+        "CLOB") " OR " TYPE_HAS("TEXT") "),"                                             \
+                                        " c.dflt_value GLOB '*' || "                     \
+                                        "replace(hex(zeroblob(8)), 0, '[0-9]') || '*'"   \
+                                        "  AND (" TYPE_HAS("REAL") " OR " TYPE_HAS(      \
+                                            "FLOA") " OR " TYPE_HAS("DOUB") "))"
 
 static const char list[] =
     "SELECT l.name, t.name,"
     " group_concat(iif(x.cid = -1, '_rowid_', format('\"%w\"', x.name)))"
     "  FILTER (WHERE x.cid <> -2 AND c.hidden IS NOT 2),"
-    " max(l.partial OR x.cid = -2 OR c.hidden = 2 OR " HAS_LONG_DEFAULT " IS TRUE),"
+    " max(l.partial OR x.cid = -2 OR c.hidden = 2 OR " HAS_CHANGED_DEFAULT " IS TRUE),"
     " max(x.coll <> 'BINARY' COLLATE NOCASE),"
     " group_concat(format('\"%w\" COLLATE \"%w\"', x.name, x.coll))"
     "  FILTER (WHERE x.key AND l.\"unique\"),"
@@ -28,7 +34,7 @@ static const char list[] =
     "   ' AND ') FILTER (WHERE x.key), NULL),"
     " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE "),"
     " EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) AS c"
-    "  WHERE c.hidden = 2 OR " HAS_LONG_DEFAULT ")"
+    "  WHERE c.hidden = 2 OR " HAS_CHANGED_DEFAULT ")"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
     " JOIN temp.pragma_index_xinfo(l.name) AS x"

@@ -206,7 +206,7 @@ STORIES = {
                      "DELETE FROM a; DELETE FROM w"],
     "vacuum": ["CREATE TABLE t(a); INSERT INTO t VALUES(1), (2), (3); DELETE FROM t WHERE a = 1", "VACUUM", "UPDATE t SET a = 4"],
     "defaults": ["CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)",
-                 *("ALTER TABLE t ADD c%d %s" % c for c in enumerate(["DEFAULT TRUE", "REAL DEFAULT '2'", "TEXT DEFAULT 1.50", "INT DEFAULT 2.0",
+                 *("ALTER TABLE t ADD c%d %s" % c for c in enumerate(["DEFAULT TRUE", "REAL DEFAULT '2'", "TEXT DEFAULT 1.5", "INT DEFAULT 2.0",
                                                                       "DEFAULT (CAST(1 AS TEXT))", "DEFAULT -9223372036854775808", "DEFAULT word"])),
                  "UPDATE t SET a = 3 WHERE a = 1", "DELETE FROM t WHERE a = 2"],
     "keys": ["CREATE TABLE t(a, b COLLATE NOCASE, c, PRIMARY KEY(c, b, c, b COLLATE BINARY)) WITHOUT ROWID", "INSERT INTO t VALUES(1, 'x', 2)",

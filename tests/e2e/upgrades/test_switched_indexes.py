@@ -12,7 +12,7 @@ from switching import EARLIER, KEEP, release, rules_of, sqlite_of, wait_switched
 pytestmark = [pytest.mark.usefixtures("brisk"), pytest.mark.skipif(SANITIZED, reason="sanitizer builds link no frozen program")]
 
 COLUMNS = {"a": "", "i": "INT", "r": "REAL", "n": "NUMERIC", "t": "TEXT", "c": "TEXT COLLATE NOCASE", "p": "COLLATE RTRIM", "b": "BLOB"}
-ADDED = {"d": "INT DEFAULT 9007199254740993", "e": "TEXT DEFAULT 0.1", "f": "NUMERIC DEFAULT '1e2'"}
+ADDED = {"d": "INT DEFAULT 9007199254740993", "e": "DEFAULT 1.50", "f": "NUMERIC DEFAULT '1e2'"}
 LITERALS = ["NULL", "TRUE", "FALSE", "0", "-0.0", "1", "-1", "0.1", "52.52", "1e2", "1e22", "1e23", "1e999", "-1e999", "0.30000000000000004",
             "0.3333333333333333", "123456789012345678901234567890", "9007199254740993", "9223372036854775807",
             "-9223372036854775808", "9223372036854775808", "0x10", "1_000", "''", "'a'", "'A'", "'a '", "'Äß'", "'1'", "' 1 '", "'1.0'", "'0.1'", "'1e2'",
@@ -74,11 +74,12 @@ def test_the_switch_rebuilds_the_wrong_indexes_and_no_others(node, mode):
         f"CREATE INDEX too_many ON t(d) WHERE {too_many} -- a comment", f"CREATE INDEX too_few ON t(d) WHERE {too_few}",
         "CREATE INDEX in_list ON t(d) WHERE name IN ('ann' COLLATE NOCASE, 'x')", "CREATE INDEX still_right ON t(trim(d)) WHERE length(d)",
         "CREATE TABLE w(k PRIMARY KEY, active) WITHOUT ROWID", "CREATE INDEX still_right_too ON w(k) WHERE active",
+        "CREATE TABLE x AS SELECT 1", "ALTER TABLE x ADD price TEXT DEFAULT 1.50", "CREATE INDEX by_default ON x(price)",
         "CREATE TABLE v AS SELECT 'inf' AS flag", "CREATE INDEX now_false ON v(flag) WHERE NOT flag",
         "CREATE TABLE u(d, day AS (date(d)))", "INSERT INTO u SELECT d FROM t", "CREATE INDEX through_column ON u(d) WHERE day > '2026-01-01'")
     wait_switched(release(node))
     rebuilt = node.log().partition("or on extensions: ")[2].splitlines()[0]
-    assert set(rebuilt.split(", ")) >= {"by_day", "too_many", "too_few", "through_column", "now_false"} and "still_right" not in rebuilt
+    assert set(rebuilt.split(", ")) >= {"by_day", "too_many", "too_few", "through_column", "now_false", "by_default"} and "still_right" not in rebuilt
     assert node.query("PRAGMA integrity_check") == [["ok"]]
     assert extra_entries(node, "too_many", too_many) == 0
     assert extra_entries(node, "in_list", "name IN ('ann' COLLATE NOCASE, 'x')") == 0
