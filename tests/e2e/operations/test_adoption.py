@@ -222,7 +222,7 @@ ENDLESS = "INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1
 DOUBTFUL = [
     (V10, command("DELETE FROM t LIMIT 1"), "LIMIT in UPDATE or DELETE"),
     (V10, command("UPDATE t SET v = sqrt(v)"), "sqrt()"),
-    (V10, command("CREATE TABLE u(a, b DEFAULT (sqrt(4)))", "INSERT INTO u(a) VALUES(1)"), "a function in the schema"),
+    (V10, command("CREATE TABLE u(a, b DEFAULT (sqrt(4)))", "INSERT INTO u(a) VALUES(1)"), "it has sqrt()"),
     (V10, command("ALTER TABLE t ALTER v SET NOT NULL"), "ALTER TABLE on a constraint"),
     (V10, command("ATTACH 'other' AS o"), "another file"),
     (V10, command(ENDLESS, more=field(3, 10**6)), "a timeout"),
