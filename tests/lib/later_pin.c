@@ -8,8 +8,8 @@
 const char *later_pin_version(void) __asm__("__wrap_sqlite3_libversion");
 int later_pin_number(void) __asm__("__wrap_sqlite3_libversion_number");
 int frozen_main_3_53_4(int argc, char **argv, const struct program_caller *caller);
-typeof(schema_copy_open) later_pin_open __asm__("__wrap_schema_copy_open");
-typeof(schema_copy_open) later_pin_open_really __asm__("__real_schema_copy_open");
+__typeof__(schema_copy_open) later_pin_open __asm__("__wrap_schema_copy_open");
+__typeof__(schema_copy_open) later_pin_open_really __asm__("__real_schema_copy_open");
 
 static bool is_predecessor;
 
