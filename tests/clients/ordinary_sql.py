@@ -5,7 +5,7 @@ Statement = namedtuple("Statement", "has_rows sql parameters")
 
 VALUES = [
     None, 0, 1, -1, 2, 255, 65536, 2**31, -2**31 - 1, 2**53 + 1, 2**63 - 1, -2**63, 1700000000, 1700000000123,
-    0.0, -0.0, 1.0, -2.5, 0.1, 0.1 + 0.2, 1 / 3, 19.99, 1e-6, 1e-7, 123456789.125, 1e15, 1e20, 1e21, 5e-324, 1.7976931348623157e308,
+    0.0, 1.0, -2.5, 0.1, 0.1 + 0.2, 1 / 3, 19.99, 1e-6, 1e-7, 123456789.125, 1e15, 1e20, 1e21, 5e-324, 1.7976931348623157e308,
     "", " padded ", "MiXed", "007", "1.50", "1e3", "true", "null", "it's \"quoted\", a|b; --", "a\\b/c<d>&e%20+", "line\nfeed\r\n\ttab\b\f\x01\x7f",
     "nul\0inside", "zwölf €\u2028\u2029😀", "x'zz'", "0x10", '{"a": [1, 2.0]}', "long text " * 500,
     "2024-02-29", "2024-02-29 13:14", "2024-02-29 13:14:15", "2024-02-29T13:14:15.678Z", "2024-02-29 13:14:15.123456789+02:00",
@@ -53,7 +53,8 @@ WRITES = [
     write("INSERT INTO log DEFAULT VALUES"),
     write(NUMBERS % 300 + "INSERT INTO log SELECT i / 7.0 FROM n"),
     write("DELETE FROM log WHERE rowid > ?", 12),
-    write("INSERT INTO log VALUES(last_insert_rowid()), (changes()), ('random()'), (date('2024-01-31', '+1 month')), (1.0 / 3 || ''), (x'00ff')"),
+    write("INSERT INTO log VALUES(last_insert_rowid() || ' ' || changes())"),
+    write("INSERT INTO log VALUES(?), ('random()'), (date('2024-01-31', '+1 month')), (1.0 / 3 || ''), (x'00ff')", -0.0),
     write("INSERT INTO log VALUES(typeof(random())), (length(randomblob(9))), (random() = random()), (length(CURRENT_TIMESTAMP)), (date('now') > '2020')"),
     read("INSERT INTO people(name) VALUES(?), (?) RETURNING *", "one", "two"),
     read("UPDATE people SET age = 1 WHERE name = 'one' RETURNING age * 1.5 AS more, x'01'"),

@@ -97,7 +97,7 @@ def test_programs_of_the_previous_release_keep_their_results_and_rows(first_brea
 
 
 # Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.
-CORRECTED_RESULTS = []
+CORRECTED_RESULTS = [(r"^/status\.http\.(idempotency_keys|nofk)$", "(missing)", "all nodes of a cluster have these features")]
 ORDINARY_CLIENTS = {
     **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
     **{f"c-{api}": partial(ordinary_clients.c, api) for api in ("connection", "calls")},
