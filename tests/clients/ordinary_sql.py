@@ -49,7 +49,6 @@ WRITES = [
     write("INSERT INTO people(name) VALUES('fiona') ON CONFLICT DO UPDATE SET age = excluded.age"),
     write("REPLACE INTO pets VALUES(2, 2, 'replaced')"),
     write('INSERT INTO "odd name" VALUES(?, ?)', "k", "12"),
-    write("INSERT INTO search VALUES('the quick brown fox'), ('a lazy dog')"),
     write("INSERT INTO log DEFAULT VALUES"),
     write(NUMBERS % 300 + "INSERT INTO log SELECT i / 7.0 FROM n"),
     write("DELETE FROM log WHERE rowid > ?", 12),
@@ -60,6 +59,7 @@ WRITES = [
     read("UPDATE people SET age = 1 WHERE name = 'one' RETURNING age * 1.5 AS more, x'01'"),
     read("DELETE FROM people WHERE name = 'two' RETURNING id"),
     read("DELETE FROM people WHERE 0 RETURNING id"),
+    write("INSERT INTO search VALUES('the quick brown fox'), ('a lazy dog')"),
     *map(write, ["ALTER TABLE pets ADD kind TEXT DEFAULT 'cat'", "CREATE TABLE copy AS SELECT * FROM people", "ALTER TABLE copy RENAME TO renamed",
                  "DELETE FROM renamed", "DROP TABLE renamed", "PRAGMA user_version = 7", "ANALYZE people", "VACUUM"]),
 ]
