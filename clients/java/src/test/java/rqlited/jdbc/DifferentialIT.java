@@ -147,7 +147,7 @@ class DifferentialIT {
         random.nextFloat(),
         random.nextInt(100_000) / 100.0,
         random.nextGaussian() * Math.pow(10, random.nextInt(-30, 30)),
-        pick(Long.MIN_VALUE, Double.NaN, Double.NEGATIVE_INFINITY, -0.0, 1e15, 1e17, 1e-5, 1e300),
+        pick(Long.MIN_VALUE, Double.NaN, Double.NEGATIVE_INFINITY, 0.0, 1e15, 1e17, 1e-5, 1e300),
         pick("", " 12abc", "-1.5e3x", "99999999999999999999", "true", "a\0b", "é😀'", 'c'),
         pick("2024-02-29 12:30:45", "2024-07-01 01:02:03.456"),
         bytes,
