@@ -25,6 +25,8 @@ static void csvmap_classify(struct csvmap_column *column, const char *type)
     static const char *const OTHERS[] = {"REAL",       "FLOAT",   "DOUBLE",  "NUMERIC",
                                          "NUMBER",     "DECIMAL", "DEC",     "MONEY",
                                          "SMALLMONEY", "BOOL",    "BOOLEAN", NULL};
+    static const char *const TIMES[] = {"DATE",      "DATETIME",    "TIME",
+                                        "TIMESTAMP", "TIMESTAMPTZ", NULL};
 
     if (strchr(type, '[') || strstr(type, "ARRAY") || strstr(type, "RANGE") ||
         (strncmp(type, "FLOAT", 5) == 0 && isdigit((unsigned char)type[5]) &&
@@ -33,6 +35,7 @@ static void csvmap_classify(struct csvmap_column *column, const char *type)
     for (size_t len; *type; type += len ? len : 1) {
         len = strspn(type, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
         column->integer |= csvmap_is_one_of(type, len, INTEGERS);
+        column->temporal |= csvmap_is_one_of(type, len, TIMES);
         column->numeric |= column->integer || csvmap_is_one_of(type, len, OTHERS);
     }
 }
@@ -100,8 +103,11 @@ struct csvmap_match csvmap_match(const struct csvmap *map, const json_t *record)
     bool seen[CSVMAP_COLUMNS_MAX] = {false};
 
     while (match.names > 0 && !*csvmap_text_at(record, match.names - 1)) match.names--;
-    match.has_index = match.names > 0 && !*csvmap_text_at(record, 0) &&
-                      csvmap_find(map, "", 0) == map->n;
+    const char *first = csvmap_text_at(record, 0);
+
+    /* pandas gives that name to the index of a file that it has read. */
+    match.has_index = match.names > 0 && (!*first || strcmp(first, "Unnamed: 0") == 0) &&
+                      csvmap_find(map, first, strlen(first)) == map->n;
     for (size_t i = match.has_index; i < match.names; i++) {
         const char *name = csvmap_text_at(record, i);
         size_t column = csvmap_find(map, name, strlen(name));
@@ -123,7 +129,8 @@ void csvmap_select(struct csvmap *map, const json_t *header)
     struct csvmap_match match = csvmap_match(map, header);
 
     if (match.has_index)
-        map->columns[map->n++] = (struct csvmap_column){.name = "", .ignored = true};
+        map->columns[map->n++] =
+            (struct csvmap_column){.name = csvmap_text_at(header, 0), .ignored = true};
     for (size_t i = 0; i < match.names; i++) {
         const char *name = csvmap_text_at(header, i);
         size_t from = csvmap_find(map, name, strlen(name));

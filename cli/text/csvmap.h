@@ -13,7 +13,8 @@ struct csvmap_column {
     const char *name; /* borrowed */
     bool numeric;     /* also for a boolean */
     bool integer;
-    bool ignored; /* a generated column, or a field without a column */
+    bool temporal; /* a date or a time, which is never empty */
+    bool ignored;  /* a generated column, or a field without a column */
 };
 
 struct csvmap {

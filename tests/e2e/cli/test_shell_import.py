@@ -103,3 +103,60 @@ def test_each_export_of_the_shell_imports(server, tmp_path, mode):
         commands(server, ".mode csv", ".once f", "SELECT * FROM t;", cwd=tmp_path)
         out = commands(server, ".import f v", cwd=tmp_path)
         assert server.query(rows + "v") == server.query(rows + "t"), out
+
+
+# The same rows, as pandas 3.0, R 4, PostgreSQL 18 and MySQL wrote them.
+ROWS = [[1, "pen", 3, 1.5, 1, "2024-01-02", "plain"], [2, 'Müller, "Ink"', None, 1234.125, 0, None, "two\nlines"],
+        [3, "NA", 1500, None, None, "2024-03-04", None], [4, "C:\\new", -2, 1e-7, 1, "2024-05-06", "a\tb; c"],
+        [5, "cap", 100000, 0.125, 0, "2024-07-08", ""]]
+WRITTEN = {
+    "to_csv() of a read_csv()":
+        'Unnamed: 0,id,name,qty,price,ok,day,note\n0,1,pen,3.0,1.5,True,2024-01-02,plain\n1,2,"Müller, ""Ink""",,1234.125,False,,"two\n'
+        'lines"\n2,3,NA,1500.0,,,2024-03-04,\n'
+        '3,4,C:\\new,-2.0,1e-07,True,2024-05-06,a\tb; c\n4,5,cap,100000.0,0.125,False,2024-07-08,\n',
+    "write.csv2()":
+        '"";"id";"name";"qty";"price";"ok";"day";"note"\n"1";1;"pen";3;1,5;TRUE;2024-01-02;"plain"\n"2";2;"Müller, ""Ink""";NA;1234,125;FALSE;NA;"two\n'
+        'lines"\n"3";3;"NA";1500;NA;NA;2024-03-04;NA\n'
+        '"4";4;"C:\\new";-2;1e-07;TRUE;2024-05-06;"a\tb; c"\n"5";5;"cap";1e+05;0,125;FALSE;2024-07-08;""\n',
+    "write.table()":
+        '"id"\t"name"\t"qty"\t"price"\t"ok"\t"day"\t"note"\n"1"\t1\t"pen"\t3\t1.5\tTRUE\t2024-01-02\t"plain"\n"2"\t2\t"Müller, ""Ink"""\tNA\t1234.125\tFALSE\tNA\t"two\n'
+        'lines"\n"3"\t3\t"NA"\t1500\tNA\tNA\t2024-03-04\tNA\n'
+        '"4"\t4\t"C:\\new"\t-2\t1e-07\tTRUE\t2024-05-06\t"a\tb; c"\n"5"\t5\t"cap"\t1e+05\t0.125\tFALSE\t2024-07-08\t""\n',
+    "COPY (FORMAT csv)":
+        'id,name,qty,price,ok,day,note\n1,pen,3,1.5,t,2024-01-02,plain\n2,"Müller, ""Ink""",,1234.125,f,,"two\n'
+        'lines"\n3,NA,1500,,,2024-03-04,\n'
+        '4,C:\\new,-2,1e-07,t,2024-05-06,a\tb; c\n5,cap,100000,0.125,f,2024-07-08,""\n',
+    "COPY":
+        '1\tpen\t3\t1.5\tt\t2024-01-02\tplain\n2\tMüller, "Ink"\t\\N\t1234.125\tf\t\\N\ttwo\\nlines\n3\tNA\t1500\t\\N\t\\N\t2024-03-04\t\\N\n'
+        '4\tC:\\\\new\t-2\t1e-07\tt\t2024-05-06\ta\\tb; c\n5\tcap\t100000\t0.125\tf\t2024-07-08\t\n'
+        '',
+    "OUTFILE":
+        '1\tpen\t3\t1.5\t1\t2024-01-02\tplain\n2\tMüller, "Ink"\t\\N\t1234.125\t0\t\\N\ttwo\\\nlines\n'
+        '3\tNA\t1500\t\\N\t\\N\t2024-03-04\t\\N\n4\tC:\\\\new\t-2\t0.0000001\t1\t2024-05-06\ta\\\tb; c\n'
+        '5\tcap\t100000\t0.125\t0\t2024-07-08\t\n',
+    "OUTFILE with commas":
+        '1,"pen",3,1.5,1,"2024-01-02","plain"\n2,"Müller, \\"Ink\\"",\\N,1234.125,0,\\N,"two\\\nlines"\n'
+        '3,"NA",1500,\\N,\\N,"2024-03-04",\\N\n4,"C:\\\\new",-2,0.0000001,1,"2024-05-06","a\tb; c"\n'
+        '5,"cap",100000,0.125,0,"2024-07-08",""\n',
+}
+
+
+def test_files_of_other_programs_import_unchanged(load, server):
+    for writer, content in WRITTEN.items():
+        assert len(load(content, columns="id INT, name TEXT, qty INT, price REAL, ok BOOLEAN, day DATE, note TEXT")) == 5, writer
+        stored = server.query("SELECT id, name, qty, price, +ok, +day, note FROM t")
+        if writer.startswith("to_csv"):  # pandas writes None like empty text
+            assert stored[2].pop() == ""
+            stored[2].append(None)
+        assert stored == ROWS, writer
+
+
+def test_a_backslash_is_text_unless_the_file_shows_escapes(load):
+    for content in "C:\\new,\\N,1\n", "C:\\new\t1\t1\r\n", "C:\\new\t1\t1\nD:\\data\t\\N\t1\n":
+        assert load(content)[0][0] == "C:\\new", content
+    assert load('"Ink"\t\\N\t1\n\\\\N\t1\t1\n') == [['"Ink"', None, 1], ["\\N", 1, 1]]
+    assert load('"a \\"b\\" c",1,1\n') == [['a "b" c', 1, 1]]
+    either = "C:\\new\t1\t1\n"
+    assert "may be escapes" in load(either)
+    assert load(either, options="--escapes") == [["C:\new", 1, 1]]
+    assert load(either, options="--no-escapes") == load(either, ".mode tabs") == [["C:\\new", 1, 1]]
