@@ -39,7 +39,7 @@ struct conversion {
     struct diff *diff; /* NULL without a readable file */
     struct evidence evidence;
     struct tail_risks risks;
-    bool has_writes;
+    bool has_writes, has_recent_writes;
     bool has_same_base; /* the main file is the snapshot, or the last loaded file */
     bool
         had_same_base; /* it also equals an earlier one of those, whose writes may be in its WAL */
@@ -165,6 +165,7 @@ static enum err convert_apply(void *arg, const struct decoded_entry *entry,
     command.request.time_s = entry->time_s;
     command.request.time_ms = entry->time_ms;
     c->has_writes |= command.kind == DECODED_WRITE;
+    c->has_recent_writes |= command.request.is_recent;
     if (!e && command.kind == DECODED_WRITE)
         e = tail_execute(c->tail, &command.request, why);
     if (!e && command.kind == DECODED_LOAD) e = convert_load(c, command.file, why);
@@ -339,7 +340,7 @@ static void convert_report_unconfirmed(const struct conversion *c)
     c->verdict->result = VERDICT_UNCONFIRMED;
     if (!c->has_writes) return;
     verdict_warn(c->verdict, UNCONFIRMED "%s",
-                 c->pass.release != TAIL_V10
+                 c->pass.release != TAIL_V10 || c->has_recent_writes
                      ? ""
                      : ", which may convert reals to text. If you ran exactly v10.0.0, "
                        "such text had 15 digits and now has up to 17");

@@ -71,7 +71,8 @@ static struct tail_parameter decode_parameter(const Adoption__Argument *a)
 }
 
 static enum err decode_statement(struct tail_statement *out, struct arena *arena,
-                                 const Adoption__Sql *sql, struct why *why)
+                                 const Adoption__Sql *sql, bool uses_time,
+                                 struct why *why)
 {
     struct tail_parameter *p = arena_calloc(arena, sql->n_arguments, sizeof *p);
     enum err e = decode_check_fields(&sql->base, why);
@@ -81,7 +82,9 @@ static enum err decode_statement(struct tail_statement *out, struct arena *arena
         p[i] = decode_parameter(sql->arguments[i]);
         e = decode_check_fields(&sql->arguments[i]->base, why);
     }
-    *out = (struct tail_statement){sql->text, p, sql->n_arguments, sql->as_query};
+    if (!e && sql->time) e = decode_check_fields(&sql->time->base, why);
+    *out = (struct tail_statement){sql->text, p, sql->n_arguments, sql->as_query,
+                                   uses_time && sql->time ? sql->time->unix_ns : 0};
     return e;
 }
 
@@ -102,12 +105,18 @@ static enum err decode_write(struct tail_request *out, struct arena *arena,
     if (!s) return why_set(why, ERR_NOMEM, "out of memory");
     e = decode_check_fields(&b->base, why);
     for (size_t i = 0; !e && i < b->n_statements; i++)
-        e = decode_statement(&s[i], arena, b->statements[i], why);
+        e = decode_statement(&s[i], arena, b->statements[i], b->uses_times, why);
+    const bool has_seed = b->uses_seed && b->seed.len > 0;
+
+    if (!e && has_seed && b->seed.len != KEYSTREAM_WHOLE_KEY_BYTES)
+        e = why_set(why, ERR_CORRUPT, "its random seed has %zu bytes", b->seed.len);
     *out = (struct tail_request){.statements = s,
                                  .n_statements = b->n_statements,
                                  .unified = c->type == TYPE_UNIFIED,
                                  .atomic = b->atomic,
                                  .roll_back = b->roll_back,
+                                 .is_recent = b->n_statements && b->statements[0]->time,
+                                 .seed = has_seed ? b->seed.data : NULL,
                                  .timeout_ns = b->timeout_ns};
     return e;
 }
@@ -122,7 +131,7 @@ enum err decode_command(struct decoded_command *out, struct arena *arena,
 
     *out = (struct decoded_command){.kind = DECODED_SKIP};
     if (!e) e = decode_check_fields(&c->base, why);
-    if (e) return e;
+    if (e || c->skipped) return e;
     switch (c->type) {
     case TYPE_QUERY:
     case TYPE_NOOP: return ERR_OK;

@@ -27,6 +27,19 @@ void keystream_init(struct keystream *s, struct keystream_key key, uint64_t seed
     s->input[WORD_SEED + 1] = (uint32_t)(seed >> 32);
 }
 
+void keystream_init_at(struct keystream *s, const uint8_t key[KEYSTREAM_WHOLE_KEY_BYTES],
+                       uint64_t offset)
+{
+    const uint64_t block = offset / CHACHA20_BLOCK_BYTES;
+    uint8_t skipped[CHACHA20_BLOCK_BYTES];
+
+    *s = (struct keystream){};
+    for (size_t i = 0; i < WORD_COUNTER; i++) s->input[i] = get_le32(key + 4 * i);
+    s->input[WORD_COUNTER] = (uint32_t)block;
+    s->input[WORD_COUNTER + 1] = (uint32_t)(block >> 32);
+    keystream_fill(s, skipped, offset % CHACHA20_BLOCK_BYTES);
+}
+
 void keystream_fill(struct keystream *s, void *out, size_t len)
 {
     for (uint8_t *to = out; len > 0;) {

@@ -14,7 +14,7 @@
 
 #include "core/base/chacha20.h"
 
-enum { KEYSTREAM_KEY_BYTES = 16 };
+enum { KEYSTREAM_KEY_BYTES = 16, KEYSTREAM_WHOLE_KEY_BYTES = 32 };
 
 struct keystream_key {
     uint8_t bytes[KEYSTREAM_KEY_BYTES];
@@ -31,6 +31,9 @@ struct keystream_key keystream_new_key(void);
 
 /* Streams with one key and different seeds are independent. */
 void keystream_init(struct keystream *s, struct keystream_key key, uint64_t seed);
+/* The stream of a whole ChaCha20 key, from the byte at this offset on. */
+void keystream_init_at(struct keystream *s, const uint8_t key[KEYSTREAM_WHOLE_KEY_BYTES],
+                       uint64_t offset);
 void keystream_fill(struct keystream *s, void *out, size_t len);
 uint64_t keystream_u64(struct keystream *s);
 

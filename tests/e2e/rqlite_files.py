@@ -30,6 +30,13 @@ def command(*statements: str, kind: int = 2, more: bytes = b"") -> bytes:
     return field(1, kind) + field(2, field(1, request))
 
 
+def seeded(*statements: str, kind: int = 2, more: bytes = b"", seed: bytes = bytes(32), uses_times: bool = True) -> bytes:
+    """A command of v10.10 or later. String i has the time LOGGED_AT + 100 + i, and 0.9 ms more."""
+    request = b"".join(field(2, field(1, sql.encode()) + field(6, field(1, (LOGGED_AT + 100 + i) * 10**9 + 900000)))
+                       for i, sql in enumerate(statements))
+    return field(1, kind) + field(2, field(1, request + field(6, int(uses_times)) + field(7, seed) + field(8, 1) + more))
+
+
 def pack(value: Any) -> bytes:
     if isinstance(value, int):
         return b"\xcf" + struct.pack(">Q", value)

@@ -136,6 +136,41 @@ static bool release_is_one_of(struct token t, const char *words)
     return false;
 }
 
+bool release_is_storage_pragma(const char *name)
+{
+    return release_is_one_of(
+        (struct token){name, strlen(name)},
+        "busy_timeout cache_size hard_heap_limit journal_mode locking_mode mmap_size "
+        "soft_heap_limit synchronous temp_store_directory threads wal_autocheckpoint "
+        "wal_checkpoint");
+}
+
+enum release_pragma release_grade_pragma(const char *name, bool has_value)
+{
+    static const char any_form[] =
+        "analysis_limit application_id defer_foreign_keys foreign_key_check "
+        "foreign_key_list foreign_keys index_info index_list index_xinfo integrity_check "
+        "quick_check table_info table_list table_xinfo user_version";
+    static const char without_value[] =
+        "auto_vacuum automatic_index busy_timeout cache_size cache_spill cell_size_check "
+        "checkpoint_fullfsync collation_list compile_options count_changes data_version "
+        "database_list encoding freelist_count full_column_names fullfsync function_list "
+        "hard_heap_limit ignore_check_constraints journal_mode journal_size_limit "
+        "legacy_alter_table locking_mode max_page_count mmap_size module_list page_count "
+        "page_size pragma_list query_only read_uncommitted recursive_triggers "
+        "schema_version secure_delete short_column_names soft_heap_limit synchronous "
+        "temp_store threads trusted_schema wal_autocheckpoint";
+    const struct token t = {name, strlen(name)};
+
+    if (release_is_one_of(t, any_form) ||
+        (!has_value && release_is_one_of(t, without_value)))
+        return RELEASE_PRAGMA_ACCEPTED;
+    return !has_value || release_is_storage_pragma(name) ||
+                   release_is_one_of(t, "optimize temp_store")
+               ? RELEASE_PRAGMA_HARMLESS
+               : RELEASE_PRAGMA_DOUBTFUL;
+}
+
 enum { LEVELS = 64, OLD_MAX_ARGUMENTS = 127 };
 
 /* The statement, or a pair of parentheses in it. */

@@ -31,6 +31,18 @@ bool release_declares_foreign_key(const char *sql);
 /* Does the statement begin with this keyword? */
 bool release_begins_with(const char *sql, const char *keyword);
 
+/* Since v10.11.2, rqlite rejects most PRAGMAs after it has logged them. */
+enum release_pragma {
+    RELEASE_PRAGMA_ACCEPTED,
+    RELEASE_PRAGMA_HARMLESS, /* may have been rejected, but changes no data */
+    RELEASE_PRAGMA_DOUBTFUL
+};
+
+enum release_pragma release_grade_pragma(const char *name, bool has_value);
+
+/* Does this PRAGMA only concern how the file is accessed? */
+bool release_is_storage_pragma(const char *name);
+
 /* Does every SQLite report this SQLITE_ERROR? Others may come from a limit of our build. */
 bool release_shares_error(const char *message);
 

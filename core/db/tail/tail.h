@@ -39,6 +39,8 @@ struct tail_risks {
 struct tail_position {
     uint64_t index; /* of the entry; 0 = before the first */
     size_t string, offset, used_parameters;
+    bool as_query;  /* how that string runs, if offset > 0 */
+    uint64_t drawn; /* bytes of the stream of the entry's seed */
     int64_t last_rowid;
     int foreign_keys;
 };
@@ -46,11 +48,11 @@ struct tail_position {
 /* What happened between two points outside a transaction. */
 struct tail_commit {
     struct tail_position end;
-    bool read_clock, drew_random;
-    bool has_rejection; /* by a foreign key */
-    bool is_partial;    /* a v10 transaction with a statement that does not prepare */
-    bool has_miss;      /* an UPDATE or DELETE read a marked table, and changed no row */
-    bool uses_random;   /* a write may have read a draw, or put one in a plain column */
+    bool read_clock, drew_random; /* other than from a logged time or seed */
+    bool has_rejection;           /* by a foreign key */
+    bool is_partial;  /* a v10 transaction with a statement that does not prepare */
+    bool has_miss;    /* an UPDATE or DELETE read a marked table, and changed no row */
+    bool uses_random; /* a write may have read a draw, or put one in a plain column */
 };
 
 enum { TAIL_DIFFS = 2, TAIL_DOUBT_BYTES = 80 };
@@ -96,6 +98,7 @@ struct tail_statement {
     const struct tail_parameter *parameters;
     size_t n_parameters;
     bool as_query;
+    int64_t time_ns; /* what its SQL reads as the time; 0 = not logged */
 };
 
 struct tail_request {
@@ -104,8 +107,10 @@ struct tail_request {
     size_t n_statements;
     bool unified; /* from /db/request */
     bool atomic, roll_back;
-    int64_t timeout_ns; /* 0 = none */
-    int64_t time_s;     /* of the leader; 0 = unknown */
+    bool is_recent;      /* v10.9 or later wrote it */
+    const uint8_t *seed; /* KEYSTREAM_WHOLE_KEY_BYTES; NULL = not logged */
+    int64_t timeout_ns;  /* 0 = none */
+    int64_t time_s;      /* of the leader; 0 = unknown */
     uint32_t time_ms;
 };
 

@@ -18,6 +18,7 @@ from test_adoption import STORED, assert_refused, contents, edit, revert
 pytestmark = pytest.mark.usefixtures("brisk")
 # In both, node1 is stale, and node2 outranks node3.
 BEHIND, DEPOSED = "v7-cluster-behind", "v10-cluster-deposed"
+BUSY = "v10.11-cluster-busy"  # stopped under load
 
 
 def address(node):
@@ -74,14 +75,15 @@ def write_peers(node, *members):
 
 
 @pytest.mark.soak("v7-cluster-behind")
-@pytest.mark.parametrize("name", [DEPOSED, BEHIND])
+@pytest.mark.parametrize("name", [DEPOSED, BEHIND, BUSY])
 def test_a_cluster_is_adopted_and_reverted(cluster, name):
     facts = unpack(cluster, name)
     before = [contents(node) for node in cluster.nodes]
     assert_serve(facts, *cluster.nodes)
     assert_members(cluster, facts)
     cluster[1].write("CREATE TABLE later AS SELECT 1")
-    assert cluster[1].get("/status").json["adoption"]["kept_bytes"] == sum(len(data or "") for data in before[0].values())
+    kept = [data for path, data in before[0].items() if data and not path.startswith("metrics/")]  # rqlite's charts stay in place
+    assert cluster[1].get("/status").json["adoption"]["kept_bytes"] == sum(map(len, kept))
     cluster.kill()
     assert_serve(facts, *cluster.nodes)
     assert cluster.wait_same("SELECT * FROM later") == [[1]]
