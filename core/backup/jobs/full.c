@@ -31,7 +31,8 @@ struct full {
     char name[STORE_NAME_MAX + 1];   /* of the object that has the round's index, */
     struct full_object last;         /* and which that is */
     char newest[STORE_NAME_MAX + 1]; /* timestamped name that was listed or uploaded */
-    bool tried;                      /* to upload, in this process */
+    bool has_kept_for_stop;
+    bool tried; /* to upload, in this process */
 };
 
 static uint64_t full_sum(uint64_t size, uint32_t crc)
@@ -314,18 +315,37 @@ static enum err full_set_aside(struct uploader_round *r, const struct aside *a,
     return full_keep_locally(r, a, why);
 }
 
+/* An operator who stops the node after a mistake needs the backup from before it. */
+static enum err full_keep_for_stop(struct uploader_round *r, struct full *f,
+                                   const struct aside *a, struct why *why)
+{
+    char name[STORE_NAME_MAX + 1], where[STORE_WHERE_MAX];
+    const struct store_put put = {.name = name, .fd = a->file.fd, .size = a->file.size};
+
+    snprintf(name, sizeof name, "%.1000s.before-stop", r->config->name);
+    store_where(r->store, name, where);
+    const enum err e = store_put(r->store, &put, why);
+
+    if (e) return e;
+    f->has_kept_for_stop = true;
+    logger_info(r->chore->logger, "uploader",
+                "the backup from before this stop is kept as %s", where);
+    return ERR_OK;
+}
+
 /* See to it that what is there may be replaced.  Its sum is 0 unless it is ours.
  * ERR_NOT_FOUND: nothing is. */
-static enum err full_take_over(struct uploader_round *r, const struct full *f,
+static enum err full_take_over(struct uploader_round *r, struct full *f,
                                struct full_object *there, struct why *why)
 {
     struct aside a = {
         .file = {.dir = node_scratch_dir(r->chore->node), .stop = &r->chore->stop}};
+    const bool keeps_ours = r->is_final && !f->has_kept_for_stop;
     enum err e = store_version(r->store, r->config->name, there->version, why);
 
     /* To keys that may not list, what is missing is forbidden. */
     if (e) return e == ERR_UNAUTHORIZED ? ERR_NOT_FOUND : e;
-    if (*there->version && strcmp(there->version, f->last.version) == 0) {
+    if (!keeps_ours && *there->version && strcmp(there->version, f->last.version) == 0) {
         there->sum = f->last.sum;
         return ERR_OK;
     }
@@ -333,16 +353,18 @@ static enum err full_take_over(struct uploader_round *r, const struct full *f,
     if (e) return e;
     e = store_get(r->store, r->config->name, &(struct store_sink){full_take_aside, &a},
                   why);
-    if (!e && full_is_ours(r, f, full_sum(a.file.size, a.crc)))
+    if (!e && full_is_ours(r, f, full_sum(a.file.size, a.crc))) {
         there->sum = full_sum(a.file.size, a.crc);
-    else if (!e)
+        if (keeps_ours) e = full_keep_for_stop(r, f, &a, why);
+    } else if (!e) {
         e = full_set_aside(r, &a, why);
+    }
     close(a.file.fd);
     return e;
 }
 
 /* *version: as store_replace() takes it; it may point into there. */
-static enum err full_make_way(struct uploader_round *r, const struct full *f,
+static enum err full_make_way(struct uploader_round *r, struct full *f,
                               struct full_object *there, const char **version,
                               struct why *why)
 {
@@ -353,7 +375,9 @@ static enum err full_make_way(struct uploader_round *r, const struct full *f,
     e = full_take_over(r, f, there, why);
     if (!e) *version = *there->version ? there->version : NULL;
     if (!e || e == ERR_NOT_FOUND) return ERR_OK;
-    return err_wrap(why, e, "keeping what another cluster may have left, in %.100s.*",
+    return err_wrap(why, e, "keeping %s, in %.100s.*",
+                    r->is_final ? "the last backup"
+                                : "what another cluster may have left",
                     r->config->name);
 }
 
@@ -477,6 +501,10 @@ static enum err full_round(struct uploader_round *r, struct why *why)
     enum err e = ERR_OK;
 
     metrics_add(r->chore->metrics, METRIC_store_num_provider_checks, 1);
+    if (r->is_final && !r->config->timestamp && r->config->store.no_read_back)
+        return why_set(why, ERR_UNSUPPORTED,
+                       "with no_read_back, a stop does not replace the last backup, "
+                       "which it cannot copy");
     if (index > r->index) return full_back_up(r, r->own, index, why);
     if (r->check_is_due && r->fault.code) full_list(r, r->own);
     if (r->check_is_due && index == 0)

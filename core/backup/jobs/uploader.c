@@ -254,6 +254,7 @@ static void uploader_run(void *arg)
     while (uploader_wait(u, pause, good)) {
         const uint64_t final_index = u->final_index;
 
+        u->round.is_final = final_index != 0;
         good = uploader_tick(u);
         if (final_index && (!good || u->round.index >= final_index)) break;
         pause =

@@ -44,6 +44,7 @@ struct uploader_round {
     const struct archive_config *config;
     const char *where; /* for the log */
     void *own;         /* the mode's, from one round to the next; NULL at first */
+    bool is_final;     /* the node is stopping */
     bool
         check_is_due; /* otherwise a round with nothing to upload leaves the store alone */
 
