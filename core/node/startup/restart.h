@@ -45,6 +45,7 @@ struct restarted { /* all owned by the caller, who may take them one by one */
     uint64_t staged_index; /* of the log's last staged load; 0 = none */
     struct command_staged staged; /* which that entry describes */
     bool lacks_staged; /* the replay needs that load's file, which is not intact */
+    bool is_owed;      /* the log lacks entries that other members must bring back */
     bool lossy;        /* accept_loss: entries are lost that nobody will bring back */
 };
 
