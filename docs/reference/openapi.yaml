@@ -577,6 +577,7 @@ paths:
         '204': {description: Nothing new.}
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
+        '507': {$ref: '#/components/responses/DiskFull'}
         default: {$ref: '#/components/responses/Failed'}
   /reap:
     post:

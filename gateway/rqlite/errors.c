@@ -140,6 +140,7 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
     if (c->kind == REQUEST_STEP_DOWN && code == ERR_NOT_FOUND &&
         ((const struct request_step_down *)c)->id)
         status = 404;
+    if (c->kind == REQUEST_SNAPSHOT && code == ERR_NO_SPACE) status = 507;
     if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
         errors_redirect(x, endpoint, c);
         return;

@@ -147,7 +147,7 @@ static bool vitals_lags(const struct vitals *v, const struct raft_fitness *its)
     return raft_lags_behind(its, raft_fitness(v->o.raft), LAG_MS);
 }
 
-static unsigned vitals_assess_lag(const struct vitals *v, struct vitals_member *known,
+static unsigned vitals_assess_lag(struct vitals *v, struct vitals_member *known,
                                   const struct raft_peer_view *peer, uint64_t now_ms)
 {
     const struct raft_fitness *its = peer ? &peer->fitness : raft_fitness(v->o.raft);
@@ -160,8 +160,10 @@ static unsigned vitals_assess_lag(const struct vitals *v, struct vitals_member *
         logger_warn(
             v->o.node->logger, "store",
             "node %s lags in applying writes, and needs about %.1f s to catch up; "
-            "check its CPU and disk",
-            id, its->backlog_ms / 1e3);
+            "%s",
+            id, its->backlog_ms / 1e3,
+            vitals_availability(v, peer) & VITALS_FULL ? "its disk is full"
+                                                       : "check its CPU and disk");
     } else if (known->lag_logged && !its->backlog_ms) {
         known->lag_logged = false;
         logger_info(v->o.node->logger, "store", "node %s has applied its backlog", id);

@@ -225,3 +225,18 @@ def test_a_read_ends_before_a_write_is_refused_for_memory(node):
         resource.prlimit(node.process.pid, resource.RLIMIT_AS, (size + 250 * MB, resource.RLIM_INFINITY))
         assert not any(error_of(node) for _ in range(300))
         assert "interrupted" in read.result().text
+
+
+@pytest.mark.exhaustive
+def test_a_node_that_has_stopped_applying_refuses_a_snapshot_and_names_the_reader(cluster, small_disk):  # noqa: F811
+    cluster.start(2, *FLAGS)
+    leader, full = cluster.leader(), small_disk(cluster.make_node("3"))
+    full.start(*FLAGS, "-join", f"{leader.host}:{leader.raft}")
+    fill(leader)
+    full.wait_rows("SELECT count(*) FROM t", [[500]])
+    with other_reader(full):
+        wait_until(lambda: leader.execute(UPDATE) and "nothing more is written to the database" in full.log(), "a full disk")
+        response = full.post("/snapshot")
+        assert response.status == 507 and "a reader in another program keeps" in response.text
+        wait_until(lambda: leader.execute(UPDATE) and "node 3 lags" in leader.log(), "the leader's report")
+        assert "to catch up; its disk is full" in leader.log()

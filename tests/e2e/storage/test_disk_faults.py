@@ -174,10 +174,10 @@ def test_a_snapshot_that_cannot_be_written_costs_only_itself(node, disk, mode, o
     assert node.post("/snapshot").status == 200
     node.execute("INSERT INTO t VALUES (1, zeroblob(100000))")
     disk.fail(operation, code, "/snapshots/")
-    answer = node.post("/snapshot")
-    assert answer.status == 500 and answer.text, answer
+    answer, status = node.post("/snapshot"), 507 if code == "ENOSPC" else 500
+    assert answer.status == status and answer.text, answer
     node.execute("INSERT INTO t VALUES (2, zeroblob(100000))")
-    assert node.post("/snapshot").status == 500
+    assert node.post("/snapshot").status == status
     assert node.get("/readyz").status == 200
     disk.heal()
     node.execute("INSERT INTO t VALUES (3, zeroblob(100000))")

@@ -130,7 +130,7 @@ def test_a_stop_during_the_copy_of_a_delta_loses_nothing(node, disk, mode):  # n
 def test_the_pages_of_a_delta_that_found_no_space_are_in_the_next_one(node, disk, mode):  # noqa: F811
     fill(node.start(*mode, *NO_TIMERS, env=disk.env())).execute(change(1500))
     disk.fail("write", "ENOSPC", ".delta")
-    assert node.post("/snapshot").status == 500 and not deltas(node)
+    assert node.post("/snapshot").status == 507 and not deltas(node)
     disk.heal()
     node.write(f"UPDATE t SET n = 7 WHERE rowid = {ROWS}")
     snapshot(node)
