@@ -176,9 +176,10 @@ static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *ta
 
 void exec_run_with_commit_ids(struct run *r, void (*run)(struct run *r))
 {
-    const struct db_told *told = r->req->told;
-    struct commit_ids ids = {
-        {.choose = exec_choose_commit_id}, told->commit_ids, told->commit_ids_len};
+    const struct db_request *req = r->req;
+    struct commit_ids ids = {{.choose = exec_choose_commit_id, .rising = !req->told},
+                             req->commit_ids,
+                             req->commit_ids_len};
 
     if (ids.len > 0) program_choose_ids(&ids.chooser);
     run(r);

@@ -59,8 +59,6 @@ static const struct db_told *redo_copy_told(struct arena *a, const struct db_tol
 {
     struct db_told *out = arena_dup(a, in, sizeof *in);
 
-    if (out && in->commit_ids_len > 0)
-        out->commit_ids = arena_dup(a, in->commit_ids, in->commit_ids_len);
     if (out && in->packed_len > 0) out->packed = arena_dup(a, in->packed, in->packed_len);
     return out;
 }
@@ -73,6 +71,8 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
     struct db_stmt *stmts = arena_alloc(a, req->n * sizeof *stmts);
     const struct db_told *told = req->told ? redo_copy_told(a, req->told) : NULL;
     const char *grants = req->grants ? arena_strdup(a, req->grants) : NULL;
+    const uint8_t *ids =
+        req->commit_ids_len ? arena_dup(a, req->commit_ids, req->commit_ids_len) : NULL;
 
     for (size_t i = 0; i < req->n && !arena_failed(a); i++)
         redo_copy_statement(a, &stmts[i], &req->stmts[i]);
@@ -80,6 +80,7 @@ bool db_redo_add(struct db_redo *o, const struct db_context *ctx,
     *r = (struct db_redone){.ctx = *ctx, .req = *req, .effect = effect};
     r->req.stmts = stmts;
     r->req.told = told;
+    r->req.commit_ids = ids;
     r->req.grants = grants;
     *o->end = r;
     o->end = &r->next;

@@ -20,7 +20,7 @@
 #include "core/db/sql/context.h"
 #include "core/db/sql/told.h"
 
-enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 512 };
+enum { TABLES_BYTES = 8 * DB_TABLES_BITS, TABLES_IDS = 512, TABLES_RECENT = 1024 };
 enum { TABLES_SLOTS = 64 * (DB_TABLES_BITS - 2) }; /* a slot lies within one bit */
 
 struct sqlite3_stmt;
@@ -36,6 +36,11 @@ struct db_tables {
     struct tables_highest evicted[TABLES_IDS];
     _Atomic uint64_t other_at; /* anything but rows; UINT64_MAX while not known */
     _Atomic uint64_t written_at[TABLES_SLOTS];
+    struct tables_entry {
+        _Atomic uint64_t index;
+        _Atomic uint64_t
+            unlisted; /* the tables that it changed, until its rows are listed */
+    } recent[TABLES_RECENT];
 };
 
 /* What a table goes by here. */
@@ -95,5 +100,12 @@ enum tables_verdict tables_check(const struct tables_query *since,
                                  struct sqlite3_stmt *query);
 /* Likewise, for all tables that have one of these bits. */
 enum tables_verdict tables_check_bits(const struct tables_query *since, uint64_t bits);
+
+/* Any thread. The lock table lists the rows that this entry has changed. */
+void tables_note_listed(struct db_tables *t, uint64_t index);
+enum tables_change { TABLES_SAME, TABLES_LISTED, TABLES_UNLISTED };
+/* Any thread. What the entries after index have done to a table. It may err upwards. */
+enum tables_change tables_change_since(const struct db_tables *t, uint64_t table,
+                                       uint64_t index);
 
 #endif

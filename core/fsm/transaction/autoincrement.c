@@ -70,7 +70,7 @@ static const char *autoincrement_target(const struct visit *v, const char *sql,
 
 bool autoincrement_is_ordered(const struct visit *v)
 {
-    return !v->t->concurrent && !v->c->request->ordered_rowids;
+    return v->t->kind < TX_CONCURRENT && !v->c->request->ordered_rowids;
 }
 
 enum err autoincrement_prepare(struct visit *v)
@@ -80,10 +80,11 @@ enum err autoincrement_prepare(struct visit *v)
     const char *previous = NULL;
 
     /* Statements that come with COMMIT get their IDs in the log. */
-    if (v->o.queries || v->o.end != ORDER_GOES_ON || (t->leased && !t->leased_late) ||
+    if (v->o.queries || v->o.end != ORDER_GOES_ON || t->lease == TX_LEASE_HELD ||
         (v->o.how & HOW_READS_ONLY) || v->req->describes || !autoincrement_is_ordered(v))
         return ERR_OK;
-    t->impatient |= !t->leased && (v->c->awaited_lease || v->c->request->tx_impatient);
+    /* Its wait for the lease may have expired at another statement. */
+    if (v->c->request->tx_impatient) (void)transaction_want_lease(v);
     for (const struct db_stmt *s = first; s < first + v->o.n; s++) {
         const char *at = s->sql, *end = at + s->sql_len;
 
@@ -93,9 +94,7 @@ enum err autoincrement_prepare(struct visit *v)
 
             if (!table || table == previous) continue;
             previous = table;
-            v->awaits_lease = !t->leased && !t->impatient;
-            t->leased_late = true;
-            if (v->awaits_lease) return ERR_OK;
+            if (transaction_want_lease(v)) return ERR_OK;
             if (autoincrement_read_counter(v, table)) return v->why->code;
         }
     }

@@ -24,12 +24,13 @@ bool backlog_lacks_memory(struct transactions *ts)
     for (struct list *l = ts->owners.next; l != &ts->owners; l = l->next)
         bytes += atomic_load(&LIST_ITEM(l, struct owner, link)->bytes);
     /* Those that are still opening have not allocated theirs yet. */
-    return bytes > limit || ts->n_open * atomic_load(&ts->opening_bytes) > limit;
+    return bytes > limit ||
+           (ts->n_open - ts->n_dormant) * atomic_load(&ts->opening_bytes) > limit;
 }
 
 static bool backlog_is_full(struct transactions *ts)
 {
-    return ts->n_open >= ts->o.max_open || backlog_lacks_memory(ts);
+    return ts->n_open >= ts->o.max_open + ts->n_dormant || backlog_lacks_memory(ts);
 }
 
 /* One user's transactions must not keep another's first few waiting. */

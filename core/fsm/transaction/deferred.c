@@ -32,26 +32,20 @@ static bool deferred_may_write(const struct visit *v)
 
 bool deferred_awaits_lease(struct visit *v)
 {
-    struct transaction *t = v->t;
-
-    if (t->leased || t->impatient || !deferred_may_write(v)) return false;
-    t->impatient = v->c->awaited_lease;
-    t->leased_late = true;
-    v->awaits_lease = !t->impatient;
-    return v->awaits_lease;
+    return v->t->lease == TX_LEASE_NONE && deferred_may_write(v) &&
+           transaction_want_lease(v);
 }
 
 void deferred_review_lease(struct visit *v)
 {
     struct transaction *t = v->t;
 
-    if (private_has_written(t->db)) t->deferred = false;
-    if (!t->deferred || !t->leased || !deferred_may_write(v)) return;
+    if (private_has_written(t->db)) transaction_set_kind(t, TX_PLAIN);
+    if (t->kind != TX_DEFERRED || !transaction_holds_lease(t) || !deferred_may_write(v))
+        return;
     /* Without heartbeats, an idle holder soon yields anyway, and a busy one avoids conflicts. */
     if (!v->c->request->heartbeat &&
         (private_has_snapshot(t->db) || private_changed_temp(t->db)))
         return;
-    lease_release(t->all->o.lease, t->id);
-    t->leased = false;
-    t->sole_writer_at = 0;
+    transaction_release_lease(t);
 }

@@ -32,8 +32,8 @@ struct ids_all {
 struct ids { /* of one transaction */
     struct program_ids chooser;
     struct buf told; /* int64_t; its user takes them away */
-    struct buf
-        *for_commit; /* borrowed; if not NULL, it gets them too, as db_told.commit_ids */
+    struct buf *
+        for_commit; /* borrowed; if not NULL, it gets them too, as db_request.commit_ids */
 
     struct ids_all *all;
     struct buf tables; /* pointers to those of all that it has ids in */

@@ -70,7 +70,7 @@ static void lock_queue_abort(struct lock_queue *q, struct lock_owner *o,
 
 static bool lock_queue_is_silent(const struct lock_owner *o, uint64_t now_ms)
 {
-    return o->state == LOCK_IDLE && now_ms >= o->until_ms;
+    return o->state == LOCK_IDLE && !o->queued && now_ms >= o->until_ms;
 }
 
 /* Aborts the silent ones on the way. That removes no waiter. */
@@ -192,6 +192,12 @@ void lock_queue_leave(struct lock_owner *o, uint64_t idle_until_ms)
     if (o->state == LOCK_RUNNING || idle_until_ms > o->until_ms)
         o->until_ms = idle_until_ms;
     lock_queue_move(o, LOCK_IDLE);
+}
+
+void lock_queue_note_queued(struct lock_owner *o, bool queued, uint64_t idle_until_ms)
+{
+    o->queued = queued ? o->queued + 1 : saturating_sub(o->queued, 1);
+    if (o->state == LOCK_IDLE) lock_queue_leave(o, idle_until_ms);
 }
 
 enum lock_result lock_queue_acquire(struct lock_queue *q, struct lock_owner *o,

@@ -50,6 +50,8 @@ struct lock_owner {
     struct lock_set *set;       /* NULL if ABORTED */
     struct lock_owner *blocker; /* if WAITING: one of those that it waits for */
     struct list link;           /* in waiters or woken, or in neither */
+    unsigned
+        queued; /* its requests that wait for a reader thread; it is not silent then */
 
     /* The rest belongs to lock_queue.c. */
     uint64_t serial, since_ms;
@@ -79,6 +81,7 @@ void lock_queue_remove(struct lock_queue *q, struct lock_owner *o, uint64_t inde
 /* Bracket each request. They do not change an owner that is WAITING or ABORTED. */
 void lock_queue_enter(struct lock_owner *o);
 void lock_queue_leave(struct lock_owner *o, uint64_t idle_until_ms);
+void lock_queue_note_queued(struct lock_owner *o, bool queued, uint64_t idle_until_ms);
 
 /* The owner is RUNNING or ABORTED. */
 enum lock_result lock_queue_acquire(struct lock_queue *q, struct lock_owner *o,

@@ -31,7 +31,7 @@ struct locking {
     struct footprint footprint; /* of the statements that are not locked yet */
     struct private_start start;
     uint64_t settings; /* private_settings() at its start */
-    bool heartbeats;
+    uint64_t silence_ms;
     bool takes_locks; /* it has written, or read FOR UPDATE */
     bool has_nowait;  /* a statement of the running request has that hint */
     bool is_stale;    /* the private database has run statements that the record lacks */
@@ -69,15 +69,14 @@ enum err locking_begin(struct visit *v, const struct private_start *start)
     l->start = *start;
     l->start.view = NULL;
     l->settings = private_settings(t->db);
-    l->heartbeats = v->c->request->heartbeat;
+    l->silence_ms = lease_silence_ms(t->all->o.lease, v->c->request);
     t->locking = l;
     return ERR_OK;
 }
 
 void locking_leave(struct transaction *t)
 {
-    row_locks_leave(t->all->locks, &t->locking->locker,
-                    lease_silence_ms(t->all->o.lease, t->locking->heartbeats));
+    row_locks_leave(t->all->locks, &t->locking->locker, t->locking->silence_ms);
 }
 
 void locking_end(struct transaction *t, uint64_t index)
@@ -306,6 +305,10 @@ static enum err locking_run_and_lock(struct visit *v, struct withheld *w)
         locking_undo(t, &mark);
         v->refuses_nowait |= outcome.result == LOCK_REFUSED;
         v->awaits_locks = outcome.result == LOCK_WAITS;
+        if (v->awaits_locks && t->record.steps.n == 0) { /* see table_set_dormant() */
+            private_end(t->db);
+            t->db = NULL;
+        }
         if (v->awaits_locks || (e = locking_refresh(v))) return e;
     }
 }
@@ -331,7 +334,8 @@ enum err locking_prepare(struct visit *v)
 {
     struct transaction *t = v->t;
 
-    if (v->o.end == ORDER_ROLLBACK && v->o.n == 0) return ERR_OK;
+    if (v->o.end == ORDER_ROLLBACK && v->o.n == 0)
+        return t->db ? ERR_OK : locking_refresh(v);
     const struct row_locks_outcome outcome =
         row_locks_enter(t->all->locks, &t->locking->locker);
 

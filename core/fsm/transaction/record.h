@@ -15,7 +15,7 @@ enum { RECORD_TEMPLATES = 64 };
 struct record { /* all zeros: empty */
     struct buf fields;
     struct step_list steps;
-    struct buf commit_ids; /* as in db_told */
+    struct buf commit_ids; /* as in db_request */
     size_t n_templates;
     /* Where the latest templates are in fields, by index. An older one is recorded again. */
     struct record_template {

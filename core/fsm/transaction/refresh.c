@@ -72,8 +72,10 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
                              uint64_t settings, uint64_t *cost)
 {
     struct transaction *t = v->t;
-    const struct view_label before = private_view(t->db)->label;
-    struct refresh_origin origin = {.base = private_base(t->db)};
+    const bool had_view = t->db;
+    const struct view_label before =
+        had_view ? private_view(t->db)->label : (struct view_label){0};
+    struct refresh_origin origin = {.base = before.index};
     struct arena arena;
 
     *cost = 0;
@@ -84,7 +86,8 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
     if (e) return e;
     const struct view_label *after = &private_view(t->db)->label;
 
-    if (after->replaced != before.replaced || private_settings(t->db) != settings)
+    if ((had_view && after->replaced != before.replaced) ||
+        private_settings(t->db) != settings)
         return ERR_CONFLICT;
     if (t->record.steps.n == 0) return ERR_OK;
     arena_init(&arena, 0);

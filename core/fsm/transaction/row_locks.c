@@ -198,8 +198,22 @@ void row_locks_leave(struct row_locks *locks, struct row_locker *locker,
                      uint64_t silence_ms)
 {
     pthread_mutex_lock(&locks->mutex);
+    locker->silence_ms = silence_ms;
     lock_queue_leave(&locker->owner, row_locks_now_ms(locks) + silence_ms);
     pthread_mutex_unlock(&locks->mutex);
+}
+
+bool row_locks_note_queued(struct row_locks *locks, uint64_t id, bool queued)
+{
+    pthread_mutex_lock(&locks->mutex);
+    struct row_locker *locker = row_locks_find(locks, id);
+    const bool holds = locker && locker->owner.set && locker->owner.set->holds;
+
+    if (holds)
+        lock_queue_note_queued(&locker->owner, queued,
+                               row_locks_now_ms(locks) + locker->silence_ms);
+    pthread_mutex_unlock(&locks->mutex);
+    return holds;
 }
 
 struct row_locks_outcome row_locks_acquire(struct row_locks *locks,

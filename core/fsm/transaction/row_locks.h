@@ -22,7 +22,7 @@ struct transactions_options;
 struct row_locker { /* one transaction; all of it belongs to row_locks.c */
     struct lock_owner owner;
     struct list link;
-    uint64_t id;
+    uint64_t id, silence_ms;
     struct request *parked;
 };
 
@@ -47,6 +47,8 @@ struct row_locks_outcome row_locks_enter(struct row_locks *locks,
                                          struct row_locker *locker);
 void row_locks_leave(struct row_locks *locks, struct row_locker *locker,
                      uint64_t silence_ms);
+/* Likewise, while a request waits for a reader thread. False: id holds no lock. */
+bool row_locks_note_queued(struct row_locks *locks, uint64_t id, bool queued);
 struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
                                            struct row_locker *locker,
                                            const struct lock_request *request);

@@ -67,7 +67,8 @@ void snapshots_keep(const struct visit *v)
 void snapshots_report(const struct visit *v)
 {
     if (v->c->request->snapshot_key && v->t->db &&
-        (v->t->leased || private_has_snapshot(v->t->db)) && v->o.end == ORDER_GOES_ON)
+        (transaction_holds_lease(v->t) || private_has_snapshot(v->t->db)) &&
+        v->o.end == ORDER_GOES_ON)
         v->c->base.raft_index = private_view(v->t->db)->label.changed;
 }
 

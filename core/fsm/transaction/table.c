@@ -41,6 +41,11 @@ uint64_t table_draw(struct transactions *ts)
     return keystream_u64(&stream);
 }
 
+static uint64_t table_activity_id(const struct transactions *ts, const char *id)
+{
+    return sip_hash(ts->hash_seed + 2, id, REQUEST_TX_ID) | 1;
+}
+
 /* --- owners; under the lock ---------------------------------------------------------- */
 
 static struct owner *table_owner_at(struct list *l)
@@ -70,8 +75,17 @@ static bool table_own(struct transaction *t, uint64_t key)
     return true;
 }
 
+static void table_set_dormant(struct transaction *t, bool dormant)
+{
+    dormant &= t->all->n_dormant < LEASE_MAX_WAITERS;
+    if (dormant == t->dormant) return;
+    t->dormant = dormant;
+    t->all->n_dormant += dormant ? 1 : SIZE_MAX;
+}
+
 static void table_disown(struct transaction *t)
 {
+    table_set_dormant(t, false);
     if (t->replayable) replays_release(t->all->o.replays);
     t->all->n_open--;
     if (--t->owner->n_open == 0) {
@@ -167,9 +181,9 @@ void table_give(struct transaction *t)
     struct transactions *ts = t->all;
 
     if (t->locking) locking_leave(t);
-    if (t->leased && t->db)
+    if (transaction_holds_lease(t) && t->db)
         lease_leave(ts->o.lease, t->id, ts->o.now_ms(ts->o.host));
-    else if (t->leased)
+    else if (transaction_holds_lease(t))
         lease_release(ts->o.lease, t->id);
     pthread_mutex_lock(&ts->lock);
     struct request *waiting = t->waiting;
@@ -182,6 +196,8 @@ void table_give(struct transaction *t)
     t->used_ms = ts->o.now_ms(ts->o.host);
     if (t->state != TX_OPEN) {
         table_move_over(t);
+    } else if (!t->db && t->locking) {
+        table_set_dormant(t, true);
     } else if (!t->db) {
         table_forget(t);
     }
@@ -233,7 +249,7 @@ static struct transaction *table_oldest_of(struct transactions *ts, const struct
     for (struct list *l = ts->open.next; l != &ts->open; l = l->next) {
         struct transaction *t = table_at(l);
 
-        if (t->owner == o && !t->busy && private_bytes(t->db) >= bytes) return t;
+        if (t->owner == o && !t->busy && t->db && private_bytes(t->db) >= bytes) return t;
     }
     return NULL;
 }
@@ -244,7 +260,7 @@ static bool table_make_place(struct transactions *ts, uint64_t key)
 {
     size_t max = ts->o.max_open;
 
-    if (ts->n_open < max) return true;
+    if (ts->n_open < max + ts->n_dormant) return true;
 
     const struct owner *mine = table_find_owner(ts, key),
                        *most = table_greatest(ts, table_count_of);
@@ -254,7 +270,7 @@ static bool table_make_place(struct transactions *ts, uint64_t key)
     if (t)
         table_push_out(t,
                        "its user had the most of -tx-max-open, and another needed one");
-    return ts->n_open <= max + max / 4;
+    return ts->n_open <= max + max / 4 + ts->n_dormant;
 }
 
 static bool table_lacks_memory(const struct transactions *ts)
@@ -336,7 +352,7 @@ static enum err table_add(struct transaction **out, struct transactions *ts,
     strcpy(t->user, user);
     t->all = ts;
     t->term = now->term;
-    t->activity_id = sip_hash(ts->hash_seed + 2, id, REQUEST_TX_ID) | 1;
+    t->activity_id = table_activity_id(ts, id);
     t->begun_ms = t->used_ms = now->ms;
     t->busy = true;
     ids_init(&t->ids, &ts->ids);
@@ -388,7 +404,7 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     }
     /* One that bypasses the queue may exceed the limit a little. */
     bool owed = (c->awaited_lease || now->ms < c->admit_by_ms) &&
-                ts->n_open < ts->o.max_open + ts->o.max_open / 4;
+                ts->n_open < ts->o.max_open + ts->o.max_open / 4 + ts->n_dormant;
     bool place = !is_new || owed || table_make_place(ts, key);
     /* Again: to make a place, the lock may have been let go. */
     t = map_get(&ts->by_id, o->id, REQUEST_TX_ID);
@@ -405,6 +421,7 @@ enum err table_take(struct transaction **out, struct transactions *ts,
         e = table_wait(t, &c->base, why);
     } else {
         t->busy = true;
+        table_set_dormant(t, false);
         *out = t;
     }
     if (*out) {
@@ -414,6 +431,25 @@ enum err table_take(struct transaction **out, struct transactions *ts,
     }
     pthread_mutex_unlock(&ts->lock);
     return e;
+}
+
+static bool table_note_queued(struct transactions *ts, const char *id, bool queued)
+{
+    const bool leases =
+        lease_note_queued(ts->o.lease, id, queued, ts->o.now_ms(ts->o.host));
+
+    return row_locks_note_queued(ts->locks, table_activity_id(ts, id), queued) || leases;
+}
+
+void transactions_enqueue(struct transactions *ts, struct request_query *c)
+{
+    c->is_holder = strnlen(c->request->tx, REQUEST_TX_ID) == REQUEST_TX_ID &&
+                   table_note_queued(ts, c->request->tx, true);
+}
+
+void transactions_dequeue(struct transactions *ts, struct request_query *c)
+{
+    if (c->is_holder) (void)table_note_queued(ts, c->request->tx, false);
 }
 
 /* --- all of them -------------------------------------------------------------------- */
@@ -465,7 +501,7 @@ void transactions_free(struct transactions *ts)
 bool transactions_keep_memory(const struct transactions *ts)
 {
     return private_all_bytes(ts->privates) > 0 || ts->backlog.n > 0 ||
-           kept_views_count(ts->kept) > 0;
+           ts->n_dormant > 0 || kept_views_count(ts->kept) > 0;
 }
 
 uint64_t transactions_tick(struct transactions *ts, bool leads, uint64_t now_ms)

@@ -4,12 +4,24 @@
 
 #include <stdio.h>
 
+#include "core/fsm/transaction/transactions.h"
+
+struct request *job_dequeue(struct reader_job *j)
+{
+    struct request *c = LIST_ITEM(j, struct request, job);
+
+    if (c->kind == REQUEST_TRANSACT)
+        transactions_dequeue(serve_transactions(c->owner),
+                             LIST_ITEM(c, struct request_query, base));
+    return c;
+}
+
 void job_refuse_late(struct reader_job *j, const char *why)
 {
     char text[128];
 
     snprintf(text, sizeof text, "%s; try again later", why);
-    request_fail(LIST_ITEM(j, struct request, job), ERR_BUSY, text);
+    request_fail(job_dequeue(j), ERR_BUSY, text);
 }
 
 void serve_submit(struct serve *s, struct request *c, enum reader_kind kind,
@@ -20,6 +32,8 @@ void serve_submit(struct serve *s, struct request *c, enum reader_kind kind,
     c->job.refuse = job_refuse_late;
     c->job.interrupted = &c->interrupted;
     request_set_stage(c, STAGE_AWAITS_READER);
+    if (c->kind == REQUEST_TRANSACT)
+        transactions_enqueue(s->tx.all, LIST_ITEM(c, struct request_query, base));
     readers_submit(*s->o.readers, &c->job);
 }
 
