@@ -44,7 +44,7 @@ size_t hrana_whole_transaction(const struct hrana_request *r, size_t begin, bool
     size_t i = begin;
 
     /* An atomic call would take no locks. */
-    if (r->steps[begin].statement.class.mode == SQL_LOCKING) return 0;
+    if (r->steps[begin].statement.class.mode >= SQL_LOCKING) return 0;
     do {
         if (++i == r->n_steps || r->steps[i].statement.error.code ||
             r->steps[i].statement.alter_column ||

@@ -88,7 +88,7 @@ static const struct figure figures[] = {
     {"store.write_lease.timeouts", "rqlite_transactions_lease_timeouts_total", PROM_COUNTER, "Requests for the write lease that failed as busy."},
     {"store.write_lease.expiries", "rqlite_transactions_lease_expiries_total", PROM_COUNTER, "Write leases revoked because the holder was idle or exceeded -tx-lease-timeout."},
     {"store.write_lease.deferred_writes", "rqlite_transactions_lease_deferred_writes_total", PROM_COUNTER, "Other writes that the write lease delayed."},
-    {"store.row_locks.waiting", "rqlite_transactions_lock_waiting", PROM_GAUGE, "BEGIN LOCKING transactions that wait for row locks."},
+    {"store.row_locks.waiting", "rqlite_transactions_lock_waiting", PROM_GAUGE, "Transactions and single writes that wait for row locks."},
     {"store.row_locks.waits", "rqlite_transactions_lock_waits_total", PROM_COUNTER, "Waits for row locks."},
     {"store.row_locks.wait_seconds", "rqlite_transactions_lock_wait_seconds_total", PROM_COUNTER, "Time that transactions waited for row locks."},
     {"store.row_locks.deadlocks", "rqlite_transactions_lock_deadlocks_total", PROM_COUNTER, "Transactions aborted by a deadlock."},

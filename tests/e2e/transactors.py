@@ -23,6 +23,7 @@ SCHEMA = ["CREATE TABLE lists0(k INTEGER PRIMARY KEY, v TEXT) WITHOUT ROWID",
           "CREATE TABLE transfers(id INTEGER PRIMARY KEY, name TEXT)",
           "CREATE TABLE doctors(shift INTEGER, doctor INTEGER, on_call INTEGER)",
           *["INSERT INTO doctors VALUES(%d, %d, 1)" % (s, d) for s in range(SHIFTS) for d in range(2)]]
+READ_COMMITTED = "BEGIN ISOLATION LEVEL READ COMMITTED"
 
 
 class Ended(Exception):
@@ -89,6 +90,10 @@ class Transactor(threading.Thread):
             self.work.over.wait(0.6)
             self.counts["paused"] += 1
 
+    def locking(self, sql):
+        """At READ COMMITTED, a query is serializable if it locks its rows, or the transaction has written them."""
+        return sql + " FOR UPDATE" * (self.begin == READ_COMMITTED)
+
     def insist(self, statements):
         """Some answers are lost on purpose: the client hangs up at once, or does not hear what it is told."""
         unheard, hung_up = None, False
@@ -136,7 +141,8 @@ class Transactor(threading.Thread):
             last = step == steps - 1
             ops = [(self.rand.choice(["read", "append"]), first + self.rand.randrange(6), "%s.%d.%d" % (name, step, i))
                    for i in range(self.rand.randrange(0 if last else 1, 3))]
-            statements = [["SELECT v FROM lists%d WHERE k = ?" % (k % 2), k] if what == "read" else
+            own = {op[1] for op in t.ops if op[0] == "append"}
+            statements = [[(str if k in own else self.locking)("SELECT v FROM lists%d WHERE k = ?" % (k % 2)), k] if what == "read" else
                           ["INSERT INTO lists%d VALUES(?, ?) ON CONFLICT DO UPDATE SET v = v || ' ' || excluded.v" % (k % 2), k, v]
                           for what, k, v in ops]
             end = [] if not last else ["ROLLBACK"] if self.rand.random() < 0.1 else ["COMMIT"]
@@ -151,7 +157,7 @@ class Transactor(threading.Thread):
         t.committed = end == ["COMMIT"]
 
     def balance(self, account):
-        return single(self.ask(["SELECT balance FROM accounts%d WHERE id = ?" % (account % 2), account])[0])
+        return single(self.ask([self.locking("SELECT balance FROM accounts%d WHERE id = ?" % (account % 2)), account])[0])
 
     def transfer(self, name):
         """The client does the sums, so an update that is lost makes or destroys money."""
@@ -176,7 +182,7 @@ class Transactor(threading.Thread):
     def doctor(self, name):
         """Leaves if the other is on call, who does the same in another row."""
         shift, me = self.rand.randrange(SHIFTS), self.rand.randrange(2)
-        on_call = single(self.ask(["SELECT count(*) FROM doctors WHERE shift = ? AND on_call", shift])[0])
+        on_call = single(self.ask([self.locking("SELECT count(*) FROM doctors WHERE shift = ? AND on_call"), shift])[0])
         assert on_call > 0, "%s finds nobody on call" % name
         self.ask(["UPDATE doctors SET on_call = ? WHERE shift = ? AND doctor = ?", int(on_call < 2), shift, me])
         self.ask("COMMIT")

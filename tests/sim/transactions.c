@@ -19,6 +19,9 @@
  * In some runs most or all take row locks, and wait, deadlock and move to newer snapshots. If all
  * do, none may find at COMMIT that its results have changed, unless the leader has changed.
  *
+ * A third of those are READ COMMITTED. They copy their first cell, and read the copy back, which
+ * must hold like any first read. Their second read need only be of a commit, unless it locks.
+ *
  * In some runs a few set heartbeat, so that the notice of replays comes and goes.
  */
 #include <stdlib.h>
@@ -51,7 +54,7 @@ struct tx {
     enum step step;        /* whose answer it waits for; STEPS: none's */
     int tries;
     bool immediate, leased; /* requests the write lease; held it until its COMMIT */
-    bool locking;
+    bool locking, read_committed;
     uint64_t elections; /* before it began; a later one ends its locks */
     char names[STEPS][REQUEST_TX_MAX];
     uint64_t read[2];
@@ -89,6 +92,12 @@ static uint64_t below(struct sim *w, uint64_t n)
 static bool probes(const struct tx *t, int read)
 {
     return read == STEP_SECOND && t->id % 3 == 0;
+}
+
+/* The hint is on neither read, on one or on both. */
+static bool reads_for_update(const struct tx *t, int read)
+{
+    return t->locking && (t->id / 2 >> read & 1);
 }
 
 static bool some_lock(const struct sim *w)
@@ -270,13 +279,21 @@ static void call_fill(struct call *c)
     if (t->locking || (t->immediate && c->step == STEP_OPEN))
         c->query.busy_timeout_ns = t->id % 2 ? 0 : (int64_t)AGAIN_US * 1000 / 2;
     if ((t->immediate || t->locking) && c->step == STEP_OPEN)
-        call_add(c, arena_strdup(a, t->locking ? "BEGIN LOCKING" : "BEGIN IMMEDIATE"));
-    /* The hint is on neither read, on one or on both. */
-    bool for_update = t->locking && (t->id / 2 >> c->step & 1);
+        call_add(c, arena_strdup(a, t->read_committed
+                                        ? "BEGIN ISOLATION LEVEL READ COMMITTED"
+                                    : t->locking ? "BEGIN LOCKING"
+                                                 : "BEGIN IMMEDIATE"));
+    if (t->read_committed && c->step == STEP_OPEN) {
+        const int copy = 2 * (CELLS + (int)t->id);
 
-    if (c->step != STEP_COMMIT)
-        call_add(c, arena_printf(a, "%s%s", read_sql(a, t, c->step),
-                                 for_update ? " /* FOR UPDATE */" : ""));
+        call_add(c, arena_printf(a, "INSERT INTO cells0 VALUES(%d, (%s))", copy,
+                                 cell_sql(a, t->reads[0])));
+        call_add(c, cell_sql(a, copy));
+    } else if (c->step != STEP_COMMIT) {
+        call_add(c,
+                 arena_printf(a, "%s%s", read_sql(a, t, c->step),
+                              reads_for_update(t, c->step) ? " /* FOR UPDATE */" : ""));
+    }
     if (t->writes >= 0 && c->step == t->writes_with) {
         call_add(c, arena_printf(a,
                                  "REPLACE INTO cells%d VALUES(%d, %" PRIu64
@@ -411,6 +428,7 @@ void transactions_chaos(struct sim *w)
     t->writes = below(w, 5) ? (int)below(w, CELLS) : -1;
     t->writes_with = below(w, 2) ? STEP_SECOND : STEP_COMMIT;
     t->locking = all_lock(w) || (some_lock(w) && below(w, 3));
+    t->read_committed = t->locking && t->id % 3 == 1;
     t->immediate = !t->locking && w->c.leases && below(w, 4);
     go_to(w, t, STEP_OPEN);
 }
@@ -514,9 +532,24 @@ static struct rows rows_of(struct host *h, const char *sql)
     return r;
 }
 
+static bool reads_latest(const struct tx *t)
+{
+    return t->read_committed && !reads_for_update(t, STEP_SECOND);
+}
+
+/* After check_ledger(). */
+static void check_latest(struct sim *w, const struct tx *t)
+{
+    const uint64_t id = reads_latest(t) && t->n_read == 2 ? t->read[STEP_SECOND] : 0;
+    const struct tx *writer = id > 0 && id <= w->n_txs ? w->txs[id - 1] : NULL;
+
+    if (id && (!writer || !writer->place || writer->writes != t->reads[STEP_SECOND]))
+        sim_violated(w, "transaction %" PRIu64 " has read an uncommitted value", t->id);
+}
+
 static bool has_read(const struct tx *t, const uint64_t *cells)
 {
-    for (int i = 0; i < t->n_read; i++)
+    for (int i = 0; i < t->n_read && !(i == STEP_SECOND && reads_latest(t)); i++)
         if (t->read[i] != (probes(t, i) ? cells[t->reads[i]] % 2 : cells[t->reads[i]]))
             return false;
     return true;
@@ -591,6 +624,7 @@ void transactions_check_end(struct host *h)
     check_ledger(w, &ledger, cells);
     for (size_t i = 0; i < w->n_txs && !w->violation[0]; i++)
         if (w->txs[i]->place == 0) check_not_in_ledger(w, &ledger, w->txs[i]);
+    for (size_t i = 0; i < w->n_txs && !w->violation[0]; i++) check_latest(w, w->txs[i]);
     free(ledger.values);
     arena_init(&a, 0);
     for (int cell = 0; cell < CELLS && !w->violation[0]; cell++) {

@@ -65,6 +65,12 @@ void outline_read(struct outline *out, const char *sql, unsigned loop,
     if (known) outline_copy(out, known, sql, arena);
     if (c) outline_unlock(c);
     if (known) return;
+    const char *hinted = sql_clause_to_hint(sql, arena);
+
+    if (hinted != sql) {
+        outline_read(out, hinted, loop, arena);
+        return;
+    }
     *out =
         (struct outline){.sql = sql, .len = len, .class = sql_classify(sql, sql + len)};
     if (out->class.verb == SQL_SELECT) out->tables = table_set_read_by(sql);

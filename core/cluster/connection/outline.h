@@ -26,6 +26,7 @@ struct outline {
     bool cached;          /* all of the above */
 };
 
+/* out->sql is another text if sql has a FOR UPDATE clause. */
 void outline_read(struct outline *out, const char *sql, unsigned loop,
                   struct arena *arena);
 void outline_number_parameters(struct outline *o, struct arena *arena);

@@ -19,7 +19,7 @@ static bool plain_begin_occurs(const char *at)
     const char *end = at + strlen(at);
 
     for (size_t len; (len = sql_next_statement(&at, end)) > 0; at += len)
-        if (sql_classify_verb(at, at + len).mode >= SQL_CONCURRENT) return true;
+        if (sql_classify_verb(at, at + len).mode > SQL_IMMEDIATE) return true;
     return false;
 }
 
@@ -28,7 +28,8 @@ const char *plain_begin_check(Rqlite__Statement *const *statements, size_t n)
     for (size_t i = 0; i < n; i++)
         if (plain_begin_may_occur(statements[i]->sql) &&
             plain_begin_occurs(statements[i]->sql))
-            return "BEGIN LOCKING and BEGIN CONCURRENT need ?connection or ?tx (in gRPC, "
-                   "begin); nothing was executed; add that, or use BEGIN";
+            return "BEGIN ISOLATION LEVEL, LOCKING and CONCURRENT need ?connection or "
+                   "?tx "
+                   "(in gRPC, begin); nothing was executed; add that, or use BEGIN";
     return NULL;
 }

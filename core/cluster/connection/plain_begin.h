@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a BEGIN that only a connection or an interactive transaction can run [row-locks#limits].
+ * Finds a BEGIN that only a connection or an interactive transaction can run [isolation#limits].
  * In a plain request SQLite would reject it, and run the other statements outside a transaction.
  *
  * Thread: any.

@@ -66,7 +66,15 @@ static uint8_t *state_put(uint8_t *to, unsigned field, uint64_t value)
 static uint8_t *state_move_usual(uint8_t *to, Rqlite__ConnectionState *s)
 {
     enum { SETTINGS = 1, BUSY_TIMEOUT, ROWID, CHANGES, TOTAL_CHANGES, INDEX };
-    enum { PHASE = 10, TOKEN, CONCURRENT, WROTE, TABLES_READ = 23, LOCKING = 27 };
+    enum {
+        PHASE = 10,
+        TOKEN,
+        CONCURRENT,
+        WROTE,
+        TABLES_READ = 23,
+        LOCKING = 27,
+        READ_COMMITTED
+    };
 
     to = state_put(to, SETTINGS, s->settings);
     to = state_put(to, BUSY_TIMEOUT, wire_zigzag(s->busy_timeout_ms));
@@ -85,9 +93,11 @@ static uint8_t *state_move_usual(uint8_t *to, Rqlite__ConnectionState *s)
     }
     if (s->locking)
         to = wire_put_varint(wire_put_varint(to, LOCKING << 3 | WIRE_VARINT), 1);
+    if (s->read_committed)
+        to = wire_put_varint(wire_put_varint(to, READ_COMMITTED << 3 | WIRE_VARINT), 1);
     s->settings = s->index = s->tables_read = 0;
     s->rowid = s->changes = s->total_changes = 0;
-    s->busy_timeout_ms = s->concurrent = s->locking = s->wrote = 0;
+    s->busy_timeout_ms = s->concurrent = s->locking = s->read_committed = s->wrote = 0;
     s->phase = PHASE_AUTOCOMMIT;
     s->token = (char *)protobuf_c_empty_string;
     return to;

@@ -5,7 +5,8 @@
  * the data allow it, and the digest that tells whether they did.
  *
  * Into that goes what the client hears, but for times, rows that tell of a node, and the words
- * of errors, which change with SQLite's version.  Those of a constraint tell of the data.
+ * of errors, which change with SQLite's version.  Those of a constraint tell of the data.  With
+ * HOW_EFFECTS, so do the rows that it stores.
  */
 #ifndef CORE_DB_STEP_H
 #define CORE_DB_STEP_H
@@ -36,6 +37,7 @@ struct db_stepper {
     struct row_sink sink;
     struct program_ids told; /* taken: some id of step was */
     size_t n_ids, n_pieces;
+    uint64_t effects;
     struct db *d;
     uint64_t time_ns, seed;          /* the entry's */
     struct keystream_key random_key; /* likewise */

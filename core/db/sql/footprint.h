@@ -37,11 +37,22 @@ struct footprint_access {
     bool reads, writes, for_update;
 };
 
+enum { FOOTPRINT_TREES = 48 };
+
+struct footprint_trees {
+    uint32_t n, roots[FOOTPRINT_TREES]; /* a full set includes all */
+    bool opaque; /* it has a virtual table, or one of SQLite's own */
+};
+
 struct footprint {                  /* all zeros: empty */
     struct footprint_access *items; /* owned, from malloc() */
     size_t n, capacity;
     bool unbounded;  /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
     bool for_update; /* the caller sets it for each statement */
+    /* For READ COMMITTED: FOR UPDATE and UPDATE lock all columns, and the next two are kept. */
+    bool whole_rows;
+    struct footprint_trees used;       /* the caller empties it for each statement */
+    struct footprint_trees undigested; /* they have rows that footprint_digest() omits */
 
     /* The rest belongs to sqlite/footprint.c. */
     const void *rewritten; /* the cursor whose next insert replaces its current row */
@@ -61,5 +72,15 @@ struct footprint {                  /* all zeros: empty */
 
 /* Append what this thread's statements do from now on. NULL stops that. */
 void footprint_record(struct footprint *f);
+
+/* Add a hash of each row that they store or delete to *sum; NULL stops that. It omits virtual
+ * tables, and rows that triggers insert, whose rowids are not reserved. It is in the log. */
+void footprint_digest(uint64_t *sum);
+bool footprint_uses_undigested(const struct footprint *f);
+
+/* Visit the tables to which the b-trees belong. */
+struct sqlite3;
+void footprint_each_table(struct sqlite3 *db, const struct footprint_trees *trees,
+                          void (*visit)(void *arg, const char *table), void *arg);
 
 #endif

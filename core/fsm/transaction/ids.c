@@ -145,6 +145,7 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
     if (!bulk && ids->for_commit) ids_add_for_commit(ids->for_commit, number, id);
+    ids->displaced |= id != own;
     return id;
 }
 

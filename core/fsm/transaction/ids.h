@@ -4,8 +4,8 @@
  * and all but the first would conflict.  So each is told ids that no other has, and keeps them at
  * COMMIT.  A transaction that is alone gets what SQLite would give it.
  *
- * Writes outside of transactions, and those that come with COMMIT unless it began with BEGIN LOCKING, know nothing of that, and may
- * take an id that was told.  After such a conflict, room is left for them in that table for a while.
+ * Unless row locks are in use, single writes and those that come with COMMIT know nothing of that,
+ * and may take an id that was told.  After such a conflict, room is left for them in that table for a while.
  *
  * Any thread; one at a time for each struct ids.
  */
@@ -34,6 +34,7 @@ struct ids { /* of one transaction */
     struct buf told; /* int64_t; its user takes them away */
     struct buf *
         for_commit; /* borrowed; if not NULL, it gets them too, as db_request.commit_ids */
+    bool displaced; /* one of those was not SQLite's */
 
     struct ids_all *all;
     struct buf tables; /* pointers to those of all that it has ids in */

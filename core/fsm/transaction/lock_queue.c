@@ -73,6 +73,12 @@ static bool lock_queue_is_silent(const struct lock_owner *o, uint64_t now_ms)
     return o->state == LOCK_IDLE && !o->queued && now_ms >= o->until_ms;
 }
 
+static bool lock_queue_is_patient(void *arg, struct lock_owner *o)
+{
+    (void)arg;
+    return o->is_patient;
+}
+
 /* Aborts the silent ones on the way. That removes no waiter. */
 static struct lock_owner *
 lock_queue_find_blocker(struct lock_queue *q, const struct lock_owner *o, uint64_t now_ms)
@@ -208,11 +214,18 @@ enum lock_result lock_queue_acquire(struct lock_queue *q, struct lock_owner *o,
     if (o->state == LOCK_ABORTED) return LOCK_LOST;
     CHECK(o->state == LOCK_RUNNING && !list_linked(&o->link) && !q->needs_review);
     lock_table_want(&q->table, o->set, request->footprint);
-    struct lock_owner *blocker = lock_queue_find_blocker(q, o, now_ms);
+    o->set->is_ordered = request->is_ordered;
+    struct lock_owner *blocker =
+        request->skips
+            ? lock_table_find_blocker(&q->table, o->set, lock_queue_is_patient, NULL)
+            : NULL;
 
-    if (!blocker) {
-        result = lock_table_is_outdated(&q->table, o->set, request->base) ? LOCK_OUTDATED
-                                                                          : LOCK_GRANTED;
+    if (!blocker) blocker = lock_queue_find_blocker(q, o, now_ms);
+    const bool outdated =
+        !blocker && lock_table_is_outdated(&q->table, o->set, request->base);
+
+    if (!blocker && !(outdated && request->skips)) {
+        result = outdated ? LOCK_OUTDATED : LOCK_GRANTED;
         lock_table_grant(&q->table, o->set);
     } else if (request->nowait) {
         result = LOCK_REFUSED;

@@ -42,6 +42,8 @@ struct lock_request {
     uint64_t base;     /* the log index of its snapshot */
     uint64_t until_ms; /* the end of its wait */
     bool nowait;
+    bool skips; /* with nowait: it also refuses LOCK_OUTDATED, and spares the patient */
+    bool is_ordered; /* as in lock_set */
 };
 
 struct lock_owner {
@@ -50,8 +52,8 @@ struct lock_owner {
     struct lock_set *set;       /* NULL if ABORTED */
     struct lock_owner *blocker; /* if WAITING: one of those that it waits for */
     struct list link;           /* in waiters or woken, or in neither */
-    unsigned
-        queued; /* its requests that wait for a reader thread; it is not silent then */
+    unsigned queued;            /* its requests that wait for a reader thread */
+    bool is_patient; /* it sends no heartbeats, so it may be silent while it works */
 
     /* The rest belongs to lock_queue.c. */
     uint64_t serial, since_ms;

@@ -255,7 +255,8 @@ static bool lock_table_excludes(const struct lock_set *set, const struct lock_se
 static bool lock_table_blocks(const struct lock *mine, const struct lock *other)
 {
     return other->key == mine->key && other != mine &&
-           (lock_table_conflict(&mine->wanted, &other->held) ||
+           ((lock_table_conflict(&mine->wanted, &other->held) &&
+             !(mine->set->is_ordered && other->set->is_ordered)) ||
             (lock_table_yields(mine->set, other->set) &&
              lock_table_conflict(&mine->wanted, &other->wanted)));
 }
@@ -284,21 +285,37 @@ struct lock_owner *lock_table_find_blocker(const struct lock_table *table,
     return NULL;
 }
 
+static bool lock_table_was_written(const struct lock_table *table, uint64_t key,
+                                   const struct footprint_range *range, uint64_t base)
+{
+    const size_t slot = key % LOCK_TABLE_SLOTS;
+
+    if (table->written_at[slot] > base) return true;
+    for (const struct lock *k = table->committed_writes[slot]; k; k = k->next)
+        if (k->key == key && k->set->committed_at > base &&
+            lock_table_overlap(range, &k->held.writes))
+            return true;
+    return false;
+}
+
 bool lock_table_is_outdated(const struct lock_table *table, const struct lock_set *set,
                             uint64_t base)
 {
     CHECK(set->wants);
     if (base >= table->newest) return false;
     if (set->wants == SCOPE_ALL || base < table->newest_exclusive) return true;
-    for (const struct lock *mine = set->wanted; mine; mine = mine->next_wanted) {
-        size_t slot = mine->key % LOCK_TABLE_SLOTS;
+    for (const struct lock *mine = set->wanted; mine; mine = mine->next_wanted)
+        if (mine->wanted.reads.mask &&
+            lock_table_was_written(table, mine->key, &mine->wanted.reads, base))
+            return true;
+    return false;
+}
 
-        if (!mine->wanted.reads.mask) continue;
-        if (table->written_at[slot] > base) return true;
-        for (const struct lock *k = table->committed_writes[slot]; k; k = k->next)
-            if (k->key == mine->key && k->set->committed_at > base &&
-                lock_table_overlap(&mine->wanted.reads, &k->held.writes))
-                return true;
-    }
+bool lock_table_has_changed(const struct lock_table *table,
+                            const struct footprint_access *reads, size_t n, uint64_t base)
+{
+    for (size_t i = 0; i < n; i++)
+        if (lock_table_was_written(table, reads[i].key, &reads[i].range, base))
+            return true;
     return false;
 }

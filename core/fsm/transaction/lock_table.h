@@ -29,6 +29,8 @@ struct lock_set {             /* of one transaction */
     struct lock_owner *owner; /* the caller's; NULL once it has committed */
     enum lock_scope holds, wants;
     size_t bytes;
+    bool
+        is_ordered; /* the log orders it with others of this kind, so it shares their keys */
 
     /* The rest belongs to lock_table.c. */
     struct list link; /* in open or committed */
@@ -77,6 +79,10 @@ struct lock_owner *lock_table_find_blocker(const struct lock_table *table,
 
 /* Whether a commit after the log index `base` may have changed what the set wants to read. */
 bool lock_table_is_outdated(const struct lock_table *table, const struct lock_set *set,
+                            uint64_t base);
+/* The same for reads that take no lock. Exclusive commits do not count. */
+bool lock_table_has_changed(const struct lock_table *table,
+                            const struct footprint_access *reads, size_t n,
                             uint64_t base);
 
 #endif

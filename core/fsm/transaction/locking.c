@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * BEGIN LOCKING: runs a request first, and then locks what it has used [row-locks].
+ * Row locks: runs a request first, and then locks what it has used [isolation#locks].
  *
  * The response is withheld until that footprint is locked. If the request has to wait, or has
  * seen an outdated row, it is dropped from the record and runs again on the newest snapshot.
@@ -8,36 +8,24 @@
  *
  * Thread: the one that has the transaction.
  */
+#include "core/fsm/transaction/locking.h"
+
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/db/sql/classify.h"
 #include "core/fsm/apply/results.h"
-#include "core/fsm/transaction/internal.h"
 
 enum {
     CODE_BUSY = 5,       /* SQLite's */
     RESPONSE_PARTS = 4,  /* a withheld response may take this part of -tx-max-memory */
     OUTDATED_ROUNDS = 4, /* then the result is returned anyway, and COMMIT decides */
-    /* Replays may take this many steps, plus so many times the steps of the transaction. */
-    REPLAY_FREE_STEPS = 200 * REQUEST_STEPS_PER_MS,
+    /* Replays may take REPLAY_FREE_STEPS, plus so many times the steps of the transaction. */
     REPLAY_TIMES = 32
 };
 
 #define NOT_APPLIED "; nothing was applied; "
-
-struct locking {
-    struct row_locker locker;
-    struct footprint footprint; /* of the statements that are not locked yet */
-    struct private_start start;
-    uint64_t settings; /* private_settings() at its start */
-    uint64_t silence_ms;
-    bool takes_locks; /* it has written, or read FOR UPDATE */
-    bool has_nowait;  /* a statement of the running request has that hint */
-    bool is_stale;    /* the private database has run statements that the record lacks */
-    uint64_t replayed_steps;
-    size_t lock_bytes, counted_bytes;
-};
 
 struct withheld {
     struct results_writer writer;
@@ -56,7 +44,7 @@ static bool locking_has_hint(const struct visit *v)
 
 /* --- a transaction ------------------------------------------------------------------ */
 
-enum err locking_begin(struct visit *v, const struct private_start *start)
+enum err locking_begin(struct visit *v)
 {
     struct transaction *t = v->t;
 
@@ -66,22 +54,25 @@ enum err locking_begin(struct visit *v, const struct private_start *start)
         free(l);
         return why_set(v->why, ERR_NOMEM, "out of memory");
     }
-    l->start = *start;
-    l->start.view = NULL;
+    l->footprint.whole_rows = l->is_listed = t->kind == TX_READ_COMMITTED;
     l->settings = private_settings(t->db);
-    l->silence_ms = lease_silence_ms(t->all->o.lease, v->c->request);
     t->locking = l;
     return ERR_OK;
 }
 
-void locking_leave(struct transaction *t)
+void locking_leave(struct transaction *t, uint64_t wait_ms)
 {
-    row_locks_leave(t->all->locks, &t->locking->locker, t->locking->silence_ms);
+    row_locks_leave(t->all->locks, &t->locking->locker, t->locking->silence_ms + wait_ms,
+                    t->locking->heartbeats);
 }
 
 void locking_end(struct transaction *t, uint64_t index)
 {
-    row_locks_end(t->all->locks, &t->locking->locker, index);
+    const struct footprint_trees *undigested = &t->locking->footprint.undigested;
+
+    if (row_locks_end(t->all->locks, &t->locking->locker, index) && index &&
+        t->locking->is_listed && undigested->n == 0 && !undigested->opaque)
+        private_all_note_listed(t->all->privates, index);
     free(t->locking->footprint.items);
     free(t->locking);
     t->locking = NULL;
@@ -135,7 +126,7 @@ static enum err locking_refresh(struct visit *v)
 {
     struct locking *l = v->t->locking;
     uint64_t steps;
-    enum err e = refresh_transaction(v, &l->start, l->settings, &steps);
+    enum err e = refresh_transaction(v, l->settings, &steps);
 
     if (e == ERR_CONFLICT)
         return locking_abort(
@@ -144,15 +135,42 @@ static enum err locking_refresh(struct visit *v)
             "retry the whole transaction. To avoid this, read rows that it will change "
             "with /* FOR UPDATE */ (in Django, select_for_update())");
     l->is_stale = false;
+    l->is_fresh = true;
     l->counted_bytes = 0;
     l->replayed_steps += steps;
-    if (!e && l->replayed_steps > REPLAY_FREE_STEPS + REPLAY_TIMES * steps)
-        e = why_set(v->why, ERR_TOO_BIG,
-                    "it has waited for row locks too often, and each wait repeats its "
-                    "statements" NOT_APPLIED "lock its rows first with one query "
-                    "/* FOR UPDATE */, split it, or use BEGIN IMMEDIATE");
+    const uint64_t budget = REPLAY_FREE_STEPS + REPLAY_TIMES * MAX(steps, l->own_steps);
+
+    /* Once it has locked everything, only writers that ignore locks cause more. */
+    l->footprint.unbounded |= l->replayed_steps > budget;
+    if (!e && l->replayed_steps > 2 * budget)
+        e = why_set(
+            v->why, ERR_TOO_BIG,
+            "writers that take no row locks have changed its tables too often, and "
+            "each change repeats its statements" NOT_APPLIED
+            "split it, or use BEGIN IMMEDIATE");
     if (!e) e = locking_count_memory(v);
     return e ? serve_abort(v, e) : ERR_OK;
+}
+
+enum err locking_begin_at_hint(struct visit *v)
+{
+    struct transaction *t = v->t;
+    const Rqlite__QueryRequest *q = v->c->request;
+
+    /* rqlite-run, which orders rowids, relies on its snapshot and on the lease. */
+    if (transaction_holds_lease(t) || v->o.end != ORDER_GOES_ON || !locking_has_hint(v) ||
+        (v->o.how & HOW_READS_ONLY) || v->req->describes || private_has_written(t->db) ||
+        q->snapshot_index || q->keep_snapshot || q->ordered_rowids)
+        return ERR_OK;
+    enum err e = locking_begin(v);
+
+    if (e) return serve_abort(v, e);
+    transaction_set_kind(t, TX_HINTED);
+    if (t->record.steps.n == 0) return ERR_OK;
+    footprint_record(&t->locking->footprint); /* its earlier queries are locked too */
+    e = locking_refresh(v);
+    footprint_record(NULL);
+    return e;
 }
 
 /* --- statements --------------------------------------------------------------------- */
@@ -161,7 +179,7 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
 {
     static const char busy[] = "database is locked: another transaction has locked a row "
                                "(NOWAIT); the statement was not executed";
-    struct footprint *f = &v->t->locking->footprint;
+    struct locking *l = v->t->locking;
     const enum sql_lock_hint hint = sql_lock_hint(in->sql, in->sql + in->sql_len);
 
     if (hint == SQL_NOWAIT && v->refuses_nowait) {
@@ -170,12 +188,21 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
         v->run.counts = false;
         return ERR_OK;
     }
-    v->t->locking->has_nowait |= hint == SQL_NOWAIT;
-    f->for_update = hint != SQL_NO_HINT;
-    footprint_record(f);
-    enum err e = serve_step(v, in, how);
+    struct db_stmt statement = *in;
+    struct buf text = {};
+    enum err e =
+        hint == SQL_SKIP_LOCKED && !(how & HOW_READS_ONLY) && locking_withholds(v)
+            ? skip_locked_claim(v, &statement, &text)
+            : ERR_OK;
 
+    l->has_nowait |= hint == SQL_NOWAIT;
+    l->footprint.for_update = hint != SQL_NO_HINT;
+    footprint_record(&l->footprint);
+    if (!e && !l->rerun)
+        e = (v->t->kind == TX_READ_COMMITTED ? read_committed_step
+                                             : serve_step)(v, &statement, how);
     footprint_record(NULL);
+    buf_fini(&text);
     return e ? e : locking_count_memory(v);
 }
 
@@ -214,6 +241,7 @@ static enum err locking_run(struct visit *v, struct withheld *w, bool is_first)
     locking_withhold(v, w);
     v->n_steps = v->run.began_ns = 0;
     v->t->locking->has_nowait = false;
+    v->t->locking->rerun = RERUN_NO;
     if (v->o.end == ORDER_COMMIT) {
         locking_rehearse_commit(v, &w->writer.sink);
         return ERR_OK;
@@ -271,8 +299,26 @@ static bool locking_needs_locks(const struct visit *v, const struct locking_mark
 {
     const struct footprint *f = &v->t->locking->footprint;
 
+    if ((v->o.how & HOW_READS_ONLY) && !v->t->locking->takes_locks) return false;
     return f->n > mark->n_accesses ||
            (f->unbounded && !(mark->unbounded && v->run.failed));
+}
+
+/* On the newest snapshot, which spares a replay. */
+static enum err locking_run_apart(struct visit *v, struct withheld *w)
+{
+    struct transaction *t = v->t;
+    struct db_private *own = t->db;
+    const struct private_start start = {.conn_settings = private_conn_settings(own),
+                                        .counters = private_counters(own)};
+    enum err e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
+                               &start, v->why);
+
+    t->locking->is_fresh = true;
+    e = e ? serve_abort(v, e) : locking_run(v, w, false);
+    private_end(t->db ? t->db : own);
+    if (t->db) t->db = own;
+    return e;
 }
 
 /* Runs the request until w has a response whose rows are locked, or it must wait. An error has
@@ -286,7 +332,14 @@ static enum err locking_run_and_lock(struct visit *v, struct withheld *w)
         const struct locking_mark mark = locking_mark(t);
         enum err e = locking_run(v, w, round == 0 && !v->c->locks_until_ms);
 
-        if (e || t->state != TX_OPEN || !locking_needs_locks(v, &mark)) return e;
+        if (e || t->state != TX_OPEN) return e;
+        if (l->rerun == RERUN_APART) return locking_run_apart(v, w);
+        if (l->rerun) {
+            locking_undo(t, &mark);
+            if ((e = locking_refresh(v))) return e;
+            continue;
+        }
+        if (!locking_needs_locks(v, &mark)) return ERR_OK;
         const struct row_locks_outcome outcome = locking_acquire(v);
 
         if (outcome.result == LOCK_LOST) return locking_report_loss(v, outcome.loss);
@@ -321,6 +374,7 @@ static enum err locking_lock_for_commit(struct visit *v)
     const struct record_mark record = record_mark(&v->t->record);
     struct withheld w;
 
+    v->t->locking->is_listed = false;
     locking_withhold(v, &w);
     enum err e = locking_run_and_lock(v, &w);
 
@@ -330,10 +384,22 @@ static enum err locking_lock_for_commit(struct visit *v)
     return locking_refresh(v);
 }
 
+/* That is free without a record, and a response that is not withheld cannot be taken back. */
+static bool locking_refreshes_first(const struct visit *v)
+{
+    return v->t->kind == TX_READ_COMMITTED && v->o.n > 0 &&
+           (v->t->record.steps.n == 0 || !locking_withholds(v));
+}
+
 enum err locking_prepare(struct visit *v)
 {
     struct transaction *t = v->t;
+    struct locking *l = t->locking;
 
+    if (!l->heartbeats) {
+        l->heartbeats = v->c->request->heartbeat;
+        l->silence_ms = lease_silence_ms(t->all->o.lease, v->c->request);
+    }
     if (v->o.end == ORDER_ROLLBACK && v->o.n == 0)
         return t->db ? ERR_OK : locking_refresh(v);
     const struct row_locks_outcome outcome =
@@ -342,7 +408,15 @@ enum err locking_prepare(struct visit *v)
     if (outcome.result == LOCK_LOST) return locking_report_loss(v, outcome.loss);
     v->awaits_locks = outcome.result == LOCK_WAITS;
     if (v->awaits_locks) return ERR_OK;
-    enum err e = t->locking->is_stale ? locking_refresh(v) : ERR_OK;
+    l->rerun = RERUN_NO;
+    l->is_fresh = locking_refreshes_first(v);
+    /* A description depends only on the schema. */
+    if (l->is_fresh && !l->is_stale)
+        l->is_stale =
+            v->req->describes
+                ? private_changes(t->db, &(struct footprint_trees){}) != TABLES_SAME
+                : !private_is_newest(t->db);
+    enum err e = l->is_stale ? locking_refresh(v) : ERR_OK;
 
     if (e || v->o.end != ORDER_COMMIT || v->o.queries || (v->o.how & HOW_READS_ONLY))
         return e;
@@ -354,6 +428,7 @@ bool locking_withholds(const struct visit *v)
     if (v->o.end != ORDER_GOES_ON || v->req->describes) return false;
     /* A client that cannot write must not delay writers. */
     return v->t->locking->takes_locks ||
+           (v->t->kind == TX_READ_COMMITTED && v->t->record.steps.n > 0) ||
            (!(v->o.how & HOW_READS_ONLY) && (!v->o.queries || locking_has_hint(v)));
 }
 

@@ -68,8 +68,7 @@ static enum err refresh_replay(struct visit *v, const struct refresh_origin *ori
     return e || same ? e : ERR_CONFLICT;
 }
 
-enum err refresh_transaction(struct visit *v, const struct private_start *start,
-                             uint64_t settings, uint64_t *cost)
+enum err refresh_transaction(struct visit *v, uint64_t settings, uint64_t *cost)
 {
     struct transaction *t = v->t;
     const bool had_view = t->db;
@@ -81,7 +80,7 @@ enum err refresh_transaction(struct visit *v, const struct private_start *start,
     *cost = 0;
     private_end(t->db);
     enum err e = private_begin(&t->db, t->all->privates, v->run.reader, &t->owner->bytes,
-                               start, v->why);
+                               &t->start, v->why);
 
     if (e) return e;
     const struct view_label *after = &private_view(t->db)->label;

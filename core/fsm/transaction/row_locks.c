@@ -10,6 +10,8 @@
 
 enum {
     POLL_MS = 20,
+    IN_USE_MS =
+        10000, /* a write that is on its way to the log would miss the next lock */
     COMMITTED_PARTS =
         64,     /* the locks of recent commits may take this part of the memory */
     LEAVERS = 4 /* fewer closed connections may only be half-closed */
@@ -18,13 +20,14 @@ enum {
 struct row_locks {
     const struct transactions_options *o;
     struct db_privates *privates;
-    atomic_bool ticks; /* changed under the mutex */
-    uint64_t tick_ms;  /* the node thread's */
+    atomic_bool ticks;                /* changed under the mutex */
+    _Atomic uint64_t in_use_until_ms; /* likewise */
+    uint64_t tick_ms;                 /* the node thread's */
 
     pthread_mutex_t mutex; /* guards the rest */
     struct list lockers;
     struct request *due; /* to resume, or to settle if they have an error */
-    size_t counted_bytes;
+    size_t counted_bytes, n_users;
     bool closed;
     struct lock_queue queue;
 };
@@ -114,6 +117,8 @@ static void row_locks_unlock_and_resume(struct row_locks *locks)
             request_fail(due, ERR_NOT_OPEN, "store not open");
         else if (due->why.code)
             due->settled(due);
+        else if (due->kind != REQUEST_TRANSACT)
+            due->resume(due, NULL);
         else
             locks->o->again(locks->o->host, LIST_ITEM(due, struct request_query, base));
     }
@@ -137,7 +142,11 @@ static void row_locks_review_parked(struct row_locks *locks, struct row_locker *
 
     if (!locker->parked) return;
     for (struct request **at = &locker->parked, *r; (r = *at);) {
-        if (atomic_load(&r->cancelled) || (drops_abandoned && request_is_abandoned(r))) {
+        if (r->kind != REQUEST_TRANSACT) {
+            ends |= request_is_withdrawn(r);
+            at = &r->next;
+        } else if (atomic_load(&r->cancelled) ||
+                   (drops_abandoned && request_is_abandoned(r))) {
             *at = r->next;
             (void)why_set(&r->why, ERR_CANCELLED, "the client disconnected");
             row_locks_push(&locks->due, r);
@@ -169,12 +178,17 @@ bool row_locks_begin(struct row_locks *locks, struct row_locker *locker, uint64_
     return added;
 }
 
-void row_locks_end(struct row_locks *locks, struct row_locker *locker, uint64_t index)
+bool row_locks_end(struct row_locks *locks, struct row_locker *locker, uint64_t index)
 {
     pthread_mutex_lock(&locks->mutex);
+    const bool listed = locker->owner.set && locker->owner.set->holds == SCOPE_KEYS;
+
+    if (locker->is_user && --locks->n_users == 0)
+        locks->in_use_until_ms = row_locks_now_ms(locks) + IN_USE_MS;
     list_remove(&locker->link);
     lock_queue_remove(&locks->queue, &locker->owner, index, row_locks_now_ms(locks));
     row_locks_unlock_and_resume(locks);
+    return listed;
 }
 
 struct row_locks_outcome row_locks_enter(struct row_locks *locks,
@@ -195,10 +209,11 @@ struct row_locks_outcome row_locks_enter(struct row_locks *locks,
 }
 
 void row_locks_leave(struct row_locks *locks, struct row_locker *locker,
-                     uint64_t silence_ms)
+                     uint64_t silence_ms, bool heartbeats)
 {
     pthread_mutex_lock(&locks->mutex);
     locker->silence_ms = silence_ms;
+    locker->owner.is_patient = !heartbeats;
     lock_queue_leave(&locker->owner, row_locks_now_ms(locks) + silence_ms);
     pthread_mutex_unlock(&locks->mutex);
 }
@@ -224,6 +239,10 @@ struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
     struct row_locks_outcome outcome;
 
     pthread_mutex_lock(&locks->mutex);
+    if (!locker->is_user && locker->id % 2) {
+        locker->is_user = true;
+        if (locks->n_users++ == 0) locks->in_use_until_ms = UINT64_MAX;
+    }
     outcome.result =
         lock_queue_acquire(&locks->queue, o, request, row_locks_now_ms(locks));
     outcome.loss = o->loss;
@@ -232,19 +251,33 @@ struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
     return outcome;
 }
 
-void row_locks_park(struct row_locks *locks, uint64_t id, struct request_query *c)
+bool row_locks_have_changed(struct row_locks *locks, const struct footprint_access *reads,
+                            size_t n, uint64_t base)
 {
-    struct request *r = &c->base;
+    pthread_mutex_lock(&locks->mutex);
+    const bool changed = lock_table_has_changed(&locks->queue.table, reads, n, base);
 
+    pthread_mutex_unlock(&locks->mutex);
+    return changed;
+}
+
+bool row_locks_are_in_use(const struct row_locks *locks)
+{
+    const uint64_t until_ms = locks->in_use_until_ms;
+
+    return until_ms != 0 && row_locks_now_ms(locks) < until_ms;
+}
+
+void row_locks_park(struct row_locks *locks, uint64_t id, struct request *r)
+{
     pthread_mutex_lock(&locks->mutex);
     struct row_locker *locker = row_locks_find(locks, id);
     bool waits = locker && locker->owner.state == LOCK_WAITING && !locks->closed;
     bool wakes = waits && !atomic_exchange(&locks->ticks, true);
 
-    if (waits) {
-        request_set_stage(r, STAGE_AWAITS_LOCK);
+    if (waits) request_set_stage(r, STAGE_AWAITS_LOCK);
+    if (waits && locker->id % 2)
         atomic_store_explicit(&r->tracking.transaction, id, memory_order_relaxed);
-    }
     row_locks_push(waits ? &locker->parked : &locks->due, r);
     row_locks_unlock_and_resume(locks);
     if (wakes) locks->o->wake(locks->o->host);

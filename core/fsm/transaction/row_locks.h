@@ -19,11 +19,13 @@ struct doc;
 struct row_locks; /* opaque */
 struct transactions_options;
 
-struct row_locker { /* one transaction; all of it belongs to row_locks.c */
+struct
+    row_locker { /* one transaction or single write; all of it belongs to row_locks.c */
     struct lock_owner owner;
     struct list link;
     uint64_t id, silence_ms;
     struct request *parked;
+    bool is_user; /* it is a transaction that has asked for a lock */
 };
 
 struct row_locks_outcome {
@@ -38,24 +40,32 @@ struct row_locks *row_locks_new(const struct transactions_options *o,
                                 struct db_privates *privates);
 void row_locks_free(struct row_locks *locks); /* all have ended; NULL is allowed */
 
-/* As lock_queue_add() and lock_queue_remove(). id is that of the activity list. */
+/* As lock_queue_add() and lock_queue_remove(). id is that of the activity list, or is even
+ * for a single write. The second returns whether the table lists the keys that it held. */
 bool row_locks_begin(struct row_locks *locks, struct row_locker *locker, uint64_t id);
-void row_locks_end(struct row_locks *locks, struct row_locker *locker, uint64_t index);
+bool row_locks_end(struct row_locks *locks, struct row_locker *locker, uint64_t index);
 
 /* Bracket each request. It may proceed with LOCK_GRANTED; LOCK_WAITS: an earlier one waits. */
 struct row_locks_outcome row_locks_enter(struct row_locks *locks,
                                          struct row_locker *locker);
 void row_locks_leave(struct row_locks *locks, struct row_locker *locker,
-                     uint64_t silence_ms);
+                     uint64_t silence_ms, bool heartbeats);
 /* Likewise, while a request waits for a reader thread. False: id holds no lock. */
 bool row_locks_note_queued(struct row_locks *locks, uint64_t id, bool queued);
 struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
                                            struct row_locker *locker,
                                            const struct lock_request *request);
 
-/* After LOCK_WAITS, once c no longer has its transaction, which may have ended by now. c is
- * served again when the wait is over, or fails with ERR_CANCELLED or ERR_NOT_OPEN. */
-void row_locks_park(struct row_locks *locks, uint64_t id, struct request_query *c);
+/* As lock_table_has_changed(). */
+bool row_locks_have_changed(struct row_locks *locks, const struct footprint_access *reads,
+                            size_t n, uint64_t base);
+/* Whether transactions hold row locks, or have in the last ten seconds. */
+bool row_locks_are_in_use(const struct row_locks *locks);
+
+/* After LOCK_WAITS, once r no longer has its transaction, which may have ended by now. r is
+ * served again when the wait is over, or fails with ERR_CANCELLED or ERR_NOT_OPEN. A single write
+ * gets its resume() called instead, and outlasts its client. */
+void row_locks_park(struct row_locks *locks, uint64_t id, struct request *r);
 
 /* Release a transaction's locks. It resumes no request; the next tick does. */
 void row_locks_cancel(struct row_locks *locks, uint64_t id);

@@ -13,8 +13,12 @@
 void transaction_set_kind(struct transaction *t, enum tx_kind kind)
 {
     static const bool allowed[TX_KINDS][TX_KINDS] = {
-        [TX_PLAIN] = {[TX_DEFERRED] = true, [TX_CONCURRENT] = true, [TX_LOCKING] = true},
-        [TX_DEFERRED] = {[TX_PLAIN] = true}};
+        [TX_PLAIN] = {[TX_DEFERRED] = true,
+                      [TX_HINTED] = true,
+                      [TX_CONCURRENT] = true,
+                      [TX_LOCKING] = true,
+                      [TX_READ_COMMITTED] = true},
+        [TX_DEFERRED] = {[TX_PLAIN] = true, [TX_HINTED] = true}};
 
     CHECK(kind == t->kind || allowed[t->kind][kind]);
     t->kind = kind;

@@ -180,7 +180,7 @@ void table_give(struct transaction *t)
 {
     struct transactions *ts = t->all;
 
-    if (t->locking) locking_leave(t);
+    if (t->locking) locking_leave(t, 0);
     if (transaction_holds_lease(t) && t->db)
         lease_leave(ts->o.lease, t->id, ts->o.now_ms(ts->o.host));
     else if (transaction_holds_lease(t))
@@ -473,6 +473,8 @@ enum err transactions_new(struct transactions **out, const struct transactions_o
     list_init(&ts->over);
     list_init(&ts->cancelled);
     list_init(&ts->owners);
+    pthread_mutex_init(&ts->rehearsals.lock, NULL);
+    list_init(&ts->rehearsals.pending);
     ts->privates = private_all_new(o->db, ts->o.max_memory);
     temp_store_init(&ts->temps, ts->privates, ts->o.max_memory / 4);
     ts->kept = kept_views_new(o->db);
@@ -494,6 +496,7 @@ void transactions_free(struct transactions *ts)
     private_all_free(ts->privates);
     map_fini(&ts->by_id);
     pthread_mutex_destroy(&ts->lock);
+    pthread_mutex_destroy(&ts->rehearsals.lock);
     ids_all_fini(&ts->ids);
     free(ts);
 }

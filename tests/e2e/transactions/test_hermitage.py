@@ -1,4 +1,4 @@
-"""The anomalies of the Hermitage suite cannot occur, whichever kinds of transaction meet.
+"""The anomalies of the Hermitage suite cannot occur at SERIALIZABLE, whichever kinds of transaction meet. READ COMMITTED acts as in PostgreSQL.
 
 Each step runs once the previous one has ended or waits. The oracle is plain SQLite: the committed transactions must have got the
 results of some serial order, which also gives the stored rows. Any other must have read a state that some such order passes through.
@@ -34,6 +34,25 @@ SCHEDULES = {
     "G2-read-only": "0 all, 1 w 2 25, 1 commit, 2 all, 2 commit, 0 w 1 0, 0 commit",
 }
 HINTED = "LOCKING with the hint"
+READ_COMMITTED = "ISOLATION LEVEL READ COMMITTED"
+# PostgreSQL 18.6 at READ COMMITTED: the rows of each transaction's statements other than "w" and "insert", and those stored in the end.
+POSTGRESQL = {
+    "G0": ([[], [], []], [[1, 12], [2, 22]]),
+    "G1a": ([[], [[[1, 10], [2, 20]], [[1, 10], [2, 20]]], []], [[1, 10], [2, 20]]),
+    "G1b": ([[], [[[1, 10], [2, 20]], [[1, 11], [2, 20]]], []], [[1, 11], [2, 20]]),
+    "G1c": ([[[[20]]], [[[10]]], []], [[1, 11], [2, 22]]),
+    "OTV": ([[], [], [[[11]], [[19]], [[18]], [[12]]]], [[1, 12], [2, 18]]),
+    "PMP": ([[[], [[3, 30]]], [], []], [[1, 10], [2, 20], [3, 30]]),
+    "PMP-write": ([[[[1], [2]]], [[[1, 10], [2, 20]], [], [[1, 20], [2, 30]]], []], [[1, 20], [2, 30]]),
+    "P4": ([[[[10]]], [[[10]]], []], [[1, 12], [2, 20]]),
+    "G-single": ([[[[10]], [[18]]], [[[10]], [[20]]], []], [[1, 12], [2, 18]]),
+    "G-single-write": ([[[[10]], [], [[18]]], [[[1, 10], [2, 20]]], []], [[1, 12], [2, 18]]),
+    "G2-item": ([[[[1, 10], [2, 20]]], [[[1, 10], [2, 20]]], []], [[1, 11], [2, 21]]),
+    "G2": ([[[]], [[]], []], [[1, 10], [2, 20], [3, 30], [4, 42]]),
+    "G2-read-only": ([[[[1, 10], [2, 20]]], [], [[[1, 10], [2, 25]]]], [[1, 0], [2, 25]]),
+}
+# The DELETE runs again as a whole after its wait, and so finds the row that has the value by then.
+STRONGER = {"PMP-write": ([[[[1], [2]]], [[[1, 10], [2, 20]], [[1]], [[2, 30]]], []], [[2, 30]])}
 OTHERS = ["LOCKING", HINTED, "CONCURRENT", "IMMEDIATE", "DEFERRED", "autocommit"]
 
 
@@ -48,8 +67,8 @@ class Client:
         control = sql in ("COMMIT", "ROLLBACK")
         if self.failed or (control and self.kind == "autocommit"):
             return
-        begin = [] if self.results or self.kind == "autocommit" else ["BEGIN " + self.kind.split()[0]]
-        body = self.connection.send(*begin, sql + " /* FOR UPDATE */" * (self.kind == HINTED))
+        begin = [] if self.results or self.kind == "autocommit" else ["BEGIN " + self.kind.removesuffix(" with the hint")]
+        body = self.connection.send(*begin, sql + " /* FOR UPDATE */" * self.kind.endswith("hint"))
         if error := body.get("error") or body["results"][-1].get("error"):
             assert error.startswith("transaction conflict"), error
             self.failed = True
@@ -73,7 +92,7 @@ def replay(transactions):
     return [list(row) for row in db.execute(SQL["all"])] if same else None
 
 
-def check(node, schedule, kinds):
+def play(node, schedule, kinds):
     def is_settled():
         busy = sum(client.is_busy() for client in clients)
         return not busy or busy == sum(item.get("waiting_for") in ("lock", "lease") and "blocked_by" not in item
@@ -89,6 +108,11 @@ def check(node, schedule, kinds):
     for client in clients:
         client.thread.shutdown()
         assert [step.result() for step in client.steps] == [None] * len(client.steps)
+    return clients
+
+
+def check(node, schedule, kinds):
+    clients = play(node, schedule, kinds)
     committed, rows = [results for client in clients for results in client.committed], node.query(SQL["all"])
     orders = [order for order in itertools.permutations(committed) if replay(order) == rows]
     assert committed and orders, (schedule, kinds, committed, rows)
@@ -106,3 +130,19 @@ def test_locking_transactions_are_serializable_beside(node, other):
         check(node, schedule, [mine, other, mine])
         if other not in ("LOCKING", HINTED):
             check(node, schedule, [other, mine, mine])
+
+
+def test_read_committed_has_the_outcomes_of_postgresql(node):
+    node.start("-tx-busy-timeout", "5m", "-tx-lease-idle-timeout", "5m")
+    for schedule, expected in (POSTGRESQL | STRONGER).items():
+        clients = play(node, schedule, [READ_COMMITTED] * 3)
+        seen = [[rows for sql, rows in client.results if sql.startswith("SELECT") or "RETURNING" in sql] for client in clients]
+        assert (seen, node.query(SQL["all"])) == expected and not any(client.failed for client in clients), schedule
+
+
+@pytest.mark.exhaustive
+def test_the_higher_levels_are_serializable(node):
+    node.start("-tx-busy-timeout", "5m", "-tx-lease-idle-timeout", "5m", "-tx-lease-timeout", "5m")
+    for schedule in SCHEDULES:
+        check(node, schedule, ["ISOLATION LEVEL SERIALIZABLE", "ISOLATION LEVEL REPEATABLE READ", "DEFERRED"])
+        check(node, schedule, ["DEFERRED with the hint"] * 3)

@@ -1,4 +1,4 @@
-"""BEGIN LOCKING [row-locks]. The exact order and timing of waits is covered by tests/unit/fsm/transaction/test_lock_queue.c."""
+"""BEGIN LOCKING [isolation#locks]. The exact order and timing of waits is covered by tests/unit/fsm/transaction/test_lock_queue.c."""
 import random
 from concurrent.futures import ThreadPoolExecutor
 
@@ -242,9 +242,9 @@ def test_a_query_with_node_local_values_conflicts_only_if_its_tables_have_change
     assert db.one(read(1)) == 13
 
 
-def test_a_write_of_another_kind_ignores_locks_and_commit_notices(db):
+def test_a_plain_transaction_ignores_locks_and_commit_notices(db):
     holder = begin(db, read(1) + LOCK, add(1))
-    db.execute(add(1))
+    Tx(db).run("BEGIN", add(1), "COMMIT")
     assert holder.error("COMMIT").startswith("transaction conflict")
     assert db.one(read(1)) == 11
 
@@ -354,15 +354,17 @@ def test_statistics_count_a_statement_that_waits_once(db, pool):
 
 
 @pytest.mark.exhaustive
-def test_a_transaction_that_is_replayed_at_each_statement_fails_before_that_takes_long(db):
+def test_a_transaction_that_is_replayed_at_each_statement_locks_everything_instead(db):
     db.execute(COUNT % 1000 + "INSERT INTO t(id, v) SELECT i + 10, 0 FROM n")
     long, other = begin(db, add(1)), Connection(db)
+    other.run("PRAGMA busy_timeout = 0")
     for key in range(11, 1011):
-        other.run("BEGIN LOCKING", add(key), "COMMIT")
-        if error := long.send(add(key)).get("error"):
+        if error := other.send("BEGIN LOCKING", add(key), "COMMIT").get("error"):
             break
-    assert error.startswith("transaction too large: it has waited for row locks too often") and 100 < key < 300
-    assert db.one(read(1)) == 10
+        long.run(add(key))
+    assert error.startswith("database is locked") and 100 < key < 300
+    long.run(add(1010), "COMMIT")
+    assert db.one(read(1)) == 11
 
 
 @pytest.mark.exhaustive

@@ -10,7 +10,7 @@ import pytest
 
 from chaos import ROUNDS, SEED, SNAPSHOTS, Cluster
 from conftest import wait_until
-from transactors import Work, send
+from transactors import READ_COMMITTED, Work, send
 
 
 @pytest.fixture
@@ -53,14 +53,15 @@ def kill_all(cluster, leader):
 FAULTS = [kill_leader, cut_off_leader, deafen_leader, break_connections]
 SLOW_FAULTS = [pause_leader, cut_off_follower, kill_all]
 BEGINS = {"optimistic": [None], "leases": [None] * 2 + ["BEGIN IMMEDIATE"] * 3, "locks": ["BEGIN LOCKING"],
-          "mixed": [None, "BEGIN IMMEDIATE", "BEGIN CONCURRENT"] + ["BEGIN LOCKING"] * 3}
+          "mixed": [None, "BEGIN IMMEDIATE", "BEGIN CONCURRENT"] + ["BEGIN LOCKING"] * 3,
+          "levels": [None, "BEGIN IMMEDIATE", "BEGIN LOCKING"] + [READ_COMMITTED] * 3}
 
 
 @pytest.mark.exhaustive
-@pytest.mark.soak("*-disk", "leases-memory", "locks-memory", "mixed-memory")
+@pytest.mark.soak("*-disk", "leases-memory", "locks-memory", "mixed-memory", "levels-memory")
 @pytest.mark.parametrize("flags", [[], pytest.param(["-on-disk"], marks=pytest.mark.soak)],
                          ids=["memory", "disk"])
-@pytest.mark.parametrize("kinds", ["optimistic", "leases", *(pytest.param(kinds, marks=pytest.mark.soak) for kinds in ("locks", "mixed"))])
+@pytest.mark.parametrize("kinds", ["optimistic", "leases", *(pytest.param(kinds, marks=pytest.mark.soak) for kinds in ("locks", "mixed", "levels"))])
 def test_lists_a_bank_and_doctors_under_faults(make_cluster, flags, kinds):
     # Those whose first answer was lost stay open, and must not take all places in a long run.
     cluster = make_cluster(*SNAPSHOTS, "-tx-idle-timeout", "20s", *flags)

@@ -16,6 +16,16 @@ void footprint_record(struct footprint *f)
     if (f) memset(f->scans, 0, sizeof f->scans);
 }
 
+static _Thread_local uint64_t *footprint_sum;
+
+void footprint_digest(uint64_t *sum)
+{
+    static struct footprint none = {.unbounded = true}; /* it only enables the hooks */
+
+    footprint_sum = sum;
+    if (footprint_here == (sum ? NULL : &none)) footprint_here = sum ? &none : NULL;
+}
+
 /* --- columns ------------------------------------------------------------------------ */
 
 static u64 footprint_bit(int column)
@@ -302,6 +312,7 @@ static struct footprint_access *footprint_read_prefix(struct footprint *f,
                                                       const Mem *values, int n, u64 mask)
 {
     if (!f->for_update) return footprint_add(f, footprint_prefix(c, values, n), mask);
+    if (f->whole_rows) mask = FOOTPRINT_ALL;
     return footprint_add(f, footprint_write_prefixes(f, c, values, n, FOOTPRINT_CLAIM),
                          mask | FOOTPRINT_CLAIM);
 }
@@ -309,6 +320,7 @@ static struct footprint_access *footprint_read_prefix(struct footprint *f,
 static void footprint_read_row(struct footprint *f, u64 tree, i64 rowid, u64 mask)
 {
     if (f->for_update) footprint_write_prefix(f, tree, FOOTPRINT_CLAIM, &rowid);
+    if (f->for_update && f->whole_rows) mask = FOOTPRINT_ALL;
     footprint_add(f, row_add(tree, ROW_INTEGER, (u64)rowid), mask);
 }
 
@@ -323,6 +335,8 @@ static void footprint_write_row(struct footprint *f, u64 tree, i64 rowid, u64 ma
     if (!a) return;
     a->reads = reads;
     a->writes = true;
+    if (reads && f->whole_rows && (a = footprint_add(f, a->key, FOOTPRINT_ALL)))
+        a->for_update = true;
     footprint_write_prefix(f, tree, mask, &rowid);
 }
 
@@ -526,7 +540,8 @@ static void footprint_claim_by_key(struct footprint *f, const VdbeCursor *c, Ind
                                footprint_integer(&values[at], &next) ? &next : NULL);
         key = footprint_extend(key, &values[at], c->pKeyInfo->aColl[at]);
     }
-    footprint_add(f, key, FOOTPRINT_EXISTS | FOOTPRINT_CLAIM);
+    footprint_add(f, key,
+                  (f->whole_rows ? FOOTPRINT_ALL : FOOTPRINT_EXISTS) | FOOTPRINT_CLAIM);
 }
 
 static void footprint_claim_row(struct footprint *f, const Vdbe *v,
@@ -574,6 +589,7 @@ static void footprint_move(struct footprint *f, const Vdbe *v, const Op *op,
                            const VdbeCursor *c)
 {
     struct footprint_scan *s = &f->scans[op->p1 % FOOTPRINT_CURSORS];
+    int empty;
 
     if (s->cursor == c) footprint_end_scan(f, s);
     switch (op->opcode) {
@@ -585,6 +601,10 @@ static void footprint_move(struct footprint *f, const Vdbe *v, const Op *op,
     case OP_Found:
     case OP_NotFound:
     case OP_NoConflict: footprint_probe(f, v, op, c); break;
+    case OP_IfEmpty: /* a join then visits none of its tables */
+        if (sqlite3BtreeIsEmpty(c->uc.pCursor, &empty) == SQLITE_OK && empty)
+            footprint_read_prefix(f, c, NULL, 0, FOOTPRINT_EXISTS);
+        break;
     case OP_Count: footprint_read_prefix(f, c, NULL, 0, FOOTPRINT_EXISTS); break;
     case OP_SeekLT:
     case OP_SeekLE:
@@ -624,10 +644,113 @@ static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *o
     }
 }
 
+/* --- READ COMMITTED ----------------------------------------------------------------- */
+
+static bool footprint_has_tree(const struct footprint_trees *trees, Pgno root)
+{
+    for (uint32_t i = 0; i < trees->n; i++)
+        if (trees->roots[i] == root) return true;
+    return trees->n == FOOTPRINT_TREES;
+}
+
+static void footprint_add_tree(struct footprint_trees *trees, Pgno root)
+{
+    if (!footprint_has_tree(trees, root)) trees->roots[trees->n++] = root;
+}
+
+bool footprint_uses_undigested(const struct footprint *f)
+{
+    for (uint32_t i = 0; i < f->undigested.n; i++)
+        if (footprint_has_tree(&f->used, f->undigested.roots[i])) return true;
+    return f->undigested.n == FOOTPRINT_TREES || (f->used.opaque && f->undigested.opaque);
+}
+
+void footprint_each_table(sqlite3 *db, const struct footprint_trees *trees,
+                          void (*visit)(void *arg, const char *table), void *arg)
+{
+    for (HashElem *e = sqliteHashFirst(&db->aDb[0].pSchema->tblHash); e;
+         e = sqliteHashNext(e)) {
+        const Table *table = sqliteHashData(e);
+        bool used = footprint_has_tree(trees, table->tnum);
+
+        for (const Index *i = table->pIndex; i && !used; i = i->pNext)
+            used = footprint_has_tree(trees, i->tnum);
+        if (used) visit(arg, table->zName);
+    }
+}
+
+static bool footprint_is_digested(const Vdbe *v, const Op *op)
+{
+    return v->db->nVdbeExec == 1 &&
+           (!v->pFrame || op->opcode != OP_Insert || (op->p5 & OPFLAG_ISUPDATE));
+}
+
+/* In a trigger, a row may have a rowid that is not reserved. */
+static void footprint_digest_row(const Vdbe *v, const Op *op)
+{
+    const VdbeCursor *c = v->apCsr[op->p1];
+    const int flags = op->opcode == OP_Delete ? op->p2 : op->p5;
+    Mem values[FOOTPRINT_COLUMNS];
+    u64 hash = ROW_K2;
+    i64 rowid = 0;
+
+    if (!footprint_is_digested(v, op) || !footprint_is_tracked(v, c) ||
+        (flags & OPFLAG_ISNOOP) || (!c->isTable && !(flags & OPFLAG_NCHANGE)))
+        return;
+    if (op->opcode != OP_Delete) {
+        if (!(flags & OPFLAG_PREFORMAT))
+            hash = row_bytes(v->aMem[op->p2].z, (size_t)v->aMem[op->p2].n);
+        if (c->isTable) rowid = v->aMem[op->p3].u.i;
+    } else if (c->isTable) {
+        (void)footprint_rowid(c->uc.pCursor, &rowid);
+    } else {
+        const int n = footprint_decode_entry(c->uc.pCursor, values);
+
+        for (int i = 0; i < MIN(n, footprint_width(c)); i++)
+            hash = footprint_extend(hash, &values[i], c->pKeyInfo->aColl[i]);
+    }
+    *footprint_sum += row_add(hash, ROW_INTEGER, v->pFrame ? 0 : (u64)rowid);
+}
+
+static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *op)
+{
+    f->used.opaque |= v->db->nVdbeExec != 1;
+    switch (op->opcode) {
+    case OP_Transaction:
+    case OP_SetCookie:
+    case OP_Clear:
+    case OP_ResultRow: return;
+    case OP_VUpdate: f->used.opaque = f->undigested.opaque = true; return;
+    case OP_VFilter:
+        f->used.opaque |= v->apCsr[op->p1]->uc.pVCur->pVtab->pModule->xUpdate != NULL;
+        return;
+    case OP_SeekScan: op++;
+    }
+    const VdbeCursor *c = v->apCsr[op->p1];
+
+    if (!footprint_is_tracked(v, c)) {
+        f->used.opaque |= v->readOnly && c && c->eCurType == CURTYPE_BTREE &&
+                          !c->isEphemeral && c->iDb == 0;
+        return;
+    }
+    footprint_add_tree(&f->used, c->pgnoRoot);
+    if ((op->opcode != OP_Insert && op->opcode != OP_IdxInsert) ||
+        footprint_is_digested(v, op))
+        return;
+    footprint_add_tree(&f->undigested, c->pgnoRoot);
+    for (const Index *i = op->p4type == P4_TABLE ? op->p4.pTab->pIndex : NULL; i;
+         i = i->pNext)
+        footprint_add_tree(&f->undigested, i->tnum);
+}
+
 __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
 {
     struct footprint *f = footprint_here;
 
+    if (footprint_sum && (op->opcode == OP_Insert || op->opcode == OP_IdxInsert ||
+                          op->opcode == OP_Delete))
+        footprint_digest_row(v, op);
+    if (f->whole_rows) footprint_note_trees(f, v, op);
     /* Nested statements belong to a virtual table, or to a schema change. */
     if (f->unbounded || v->db->nVdbeExec != 1) return;
     switch (op->opcode) {

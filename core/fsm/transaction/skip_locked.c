@@ -1,0 +1,354 @@
+/* SPDX-License-Identifier: MIT */
+/*
+ * SKIP LOCKED: finds the rows of a query that it can lock, and limits the query to their keys.
+ *
+ * The limited query is run and recorded like any other, so every node validates its result. The
+ * probes before it are not recorded. They fetch four times as many candidates each time.
+ *
+ * Thread: the one that has the transaction.
+ */
+#include <stdlib.h>
+
+#include "core/fsm/transaction/locking.h"
+
+enum { GROWTH = 4 };
+
+struct texts { /* each ends with a NUL */
+    struct buf bytes;
+    size_t n;
+};
+
+struct skip_locked {
+    struct visit *v;
+    const struct db_stmt *whole;
+    struct row_sink sink;
+    struct texts *into; /* gets the last value of each row */
+    enum err error;
+
+    /* The query with the hint, and places in it. Those from where on may be NULL. */
+    const char *start, *end, *from, *after_table, *after_where;
+    const char *where, *limit, *limit_end, *offset, *offset_end;
+    struct db_token table, alias;
+    struct texts key; /* the columns that identify a row of that table */
+    struct footprint footprint;
+};
+
+/* --- the query ---------------------------------------------------------------------- */
+
+/* To the innermost parentheses around the hint. */
+static void skip_locked_narrow(struct skip_locked *s)
+{
+    const char *at = s->start, *hint = at, *end = s->end;
+    ptrdiff_t depth = 0, level = 0;
+    struct db_token t;
+
+    for (; sql_token(&at, end, &t) && !sql_lock_hint(hint, t.at); hint = at)
+        level += (*t.at == '(') - (*t.at == ')');
+    for (at = s->start; sql_token(&at, end, &t) && s->end == end;) {
+        if (t.at >= hint && depth == level && (*t.at == ')' || *t.at == ';'))
+            s->end = t.at;
+        depth += (*t.at == '(') - (*t.at == ')');
+        if (t.at < hint && depth == level && *t.at == '(') s->start = at;
+    }
+}
+
+static bool skip_locked_read_table(struct skip_locked *s, const char **at)
+{
+    struct db_token t;
+
+    do
+        if (!sql_token(at, s->end, &s->table) || *s->table.at == '(') return false;
+    while (sql_take(at, s->end, "."));
+    const char *next = *at;
+    const bool named = sql_take(&next, s->end, "as");
+    const bool aliased = sql_token(&next, s->end, &t) && (named || sql_token_is_name(&t));
+
+    s->alias = aliased ? t : s->table;
+    s->after_table = *at = aliased ? next : *at;
+    return true;
+}
+
+/* False if a row of its result may not belong to one row of its first table. */
+static bool skip_locked_parse(struct skip_locked *s)
+{
+    static const char *const refused[] = {"distinct", "group",  "over",
+                                          "window",   "right",  "full",
+                                          "union",    "except", "intersect"};
+    ptrdiff_t depth = 0;
+
+    skip_locked_narrow(s);
+    const char *at = s->start, *last = at;
+
+    if (sql_classify_verb(at, s->end).verb != SQL_SELECT) return false;
+    for (struct db_token t; sql_token(&at, s->end, &t); last = at) {
+        depth += (*t.at == '(') - (*t.at == ')');
+        for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+            if ((depth == 0 || sql_token_is(&t, "over")) && sql_token_is(&t, refused[i]))
+                return false;
+        if (depth > 0) continue;
+        if (!s->after_where && (sql_token_is(&t, "order") || sql_token_is(&t, "limit")))
+            s->after_where = last;
+        if (sql_token_is(&t, "where")) {
+            s->where = at;
+        } else if (sql_token_is(&t, "limit")) {
+            s->limit = at;
+        } else if (s->limit && sql_token_is(&t, "offset")) {
+            s->limit_end = last;
+            s->offset = at;
+        } else if (s->limit && *t.at == ',') {
+            s->offset = s->limit;
+            s->offset_end = last;
+            s->limit = at;
+        } else if (!s->from && sql_token_is(&t, "from")) {
+            s->from = t.at;
+            if (!skip_locked_read_table(s, &at)) return false;
+        }
+    }
+    if (!s->after_where) s->after_where = last;
+    if (!s->limit_end) s->limit_end = last;
+    if (!s->offset_end) s->offset_end = last;
+    return s->from;
+}
+
+/* Copies from *at to until, and adds the text. */
+static void skip_locked_put(struct buf *out, const char **at, const char *until,
+                            const char *text)
+{
+    buf_append(out, *at, (size_t)(until - *at));
+    buf_append_str(out, text);
+    *at = until;
+}
+
+static const char *skip_locked_next(const char *text)
+{
+    return text + strlen(text) + 1;
+}
+
+static void skip_locked_put_key(const struct skip_locked *s, struct buf *out,
+                                const char *separator)
+{
+    const char *column = (const char *)s->key.bytes.data;
+
+    for (size_t i = 0; i < s->key.n; i++, column = skip_locked_next(column))
+        buf_printf(out, "%s%.*s.%s", i ? separator : "", (int)s->alias.len, s->alias.at,
+                   column);
+}
+
+/* The query with each row's key as a further column, and times its limit. */
+static void skip_locked_put_candidates(const struct skip_locked *s, struct buf *out,
+                                       size_t times)
+{
+    const char *at = s->start;
+
+    skip_locked_put(out, &at, s->from, ", '('||quote(");
+    skip_locked_put_key(s, out, ")||','||quote(");
+    buf_append_str(out, ")||')' ");
+    if (s->limit) {
+        skip_locked_put(out, &at, s->limit, " (");
+        skip_locked_put(out, &at, s->limit_end, ")");
+        buf_printf(out, "*%zu ", times);
+    }
+    skip_locked_put(out, &at, s->end, "");
+}
+
+/* The query for n keys. A scan of an index would lock the rows that were skipped. */
+static void skip_locked_put_limited(const struct skip_locked *s, struct buf *out,
+                                    const char *keys, size_t n)
+{
+    const char *at = s->start;
+
+    skip_locked_put(out, &at, s->after_table, " NOT INDEXED ");
+    if (s->where) skip_locked_put(out, &at, s->where, " (");
+    skip_locked_put(out, &at, s->after_where, s->where ? ") AND (" : " WHERE (");
+    skip_locked_put_key(s, out, ",");
+    buf_append_str(out, ") IN (");
+    for (size_t i = 0; i < n; i++, keys = skip_locked_next(keys))
+        buf_printf(out, "%s%s", i ? "," : "", keys);
+    buf_append_str(out, ") ");
+    if (s->offset) {
+        skip_locked_put(out, &at, s->offset, " 0*(");
+        skip_locked_put(out, &at, s->offset_end, ")");
+    }
+    skip_locked_put(out, &at, s->end, "");
+}
+
+/* --- probes ------------------------------------------------------------------------- */
+
+static bool skip_locked_on_row(struct row_sink *sink, const struct db_value *values,
+                               size_t n)
+{
+    struct texts *into = LIST_ITEM(sink, struct skip_locked, sink)->into;
+
+    if (values[n - 1].type == DB_TEXT)
+        buf_append(&into->bytes, values[n - 1].u.s.p, values[n - 1].u.s.n);
+    buf_append_u8(&into->bytes, '\0');
+    into->n++;
+    return true;
+}
+
+static void skip_locked_on_failure(struct row_sink *sink, bool flag, const char *text,
+                                   size_t len)
+{
+    (void)sink, (void)flag, (void)text, (void)len;
+}
+
+/* False if it has failed. */
+static bool skip_locked_run(struct skip_locked *s, const struct db_stmt *query,
+                            struct texts *into)
+{
+    struct visit *v = s->v;
+    struct private_run run = v->run;
+    struct db_step step = {.how = v->o.how | HOW_ROWS | HOW_READS_ONLY | HOW_HASH_SEED,
+                           .time_ns = v->now->time_ns,
+                           .seed = v->t->seed};
+
+    buf_clear(&into->bytes);
+    into->n = s->footprint.n = 0;
+    s->footprint.unbounded = false;
+    s->into = into;
+    run.sink = &s->sink;
+    if (!s->error) s->error = private_run(v->t->db, query, &step, &run, v->why);
+    if (!s->error && buf_error(&into->bytes))
+        s->error = why_set(v->why, ERR_NOMEM, "out of memory");
+    return !s->error && !run.failed;
+}
+
+static void skip_locked_put_parameters(struct buf *out, const char *at, const char *end)
+{
+    for (struct db_token t; sql_token(&at, end, &t);)
+        if (strchr("?:@$", *t.at)) buf_printf(out, ", %.*s", (int)t.len, t.at);
+}
+
+/* The candidates if times is not 0, or else the query for n keys. Two unused queries have the
+ * other parameters of the statement, so that all keep their numbers. */
+static bool skip_locked_probe(struct skip_locked *s, size_t times, const char *keys,
+                              size_t n, struct texts *into)
+{
+    struct db_stmt query = *s->whole;
+    struct buf sql = {};
+
+    buf_append_str(&sql, "WITH rqlite_before AS (SELECT 0");
+    skip_locked_put_parameters(&sql, query.sql, s->start);
+    buf_append_str(&sql, "), rqlite_query AS (");
+    if (times)
+        skip_locked_put_candidates(s, &sql, times);
+    else
+        skip_locked_put_limited(s, &sql, keys, n);
+    buf_append_str(&sql, "\n), rqlite_after AS (SELECT 0");
+    skip_locked_put_parameters(&sql, s->end, query.sql + query.sql_len);
+    buf_append_str(&sql, ") SELECT * FROM rqlite_query");
+    buf_append_u8(&sql, '\0');
+    query.sql = (const char *)sql.data;
+    query.sql_len = sql.len - 1;
+    const bool ran = !buf_error(&sql) && skip_locked_run(s, &query, into);
+
+    buf_fini(&sql);
+    return ran;
+}
+
+/* False for a view. So too for an aggregate, which returns a row for no key. */
+static bool skip_locked_find_key(struct skip_locked *s, struct texts *rows)
+{
+    static const char rowid[] = "_rowid_";
+    static const char sql[] =
+        "SELECT format('\"%w\"', name) FROM pragma_table_info(?) WHERE pk";
+
+    buf_append(&s->key.bytes, rowid, sizeof rowid);
+    s->key.n = !buf_error(&s->key.bytes);
+    if (skip_locked_probe(s, 0, "(NULL)", 1, rows)) return rows->n == 0;
+    char *table = sql_token_text(&s->table);
+    const struct db_param name = {
+        .value = {DB_TEXT, .u.s = {table, table ? strlen(table) : 0}}};
+    const struct db_stmt query = {
+        .sql = sql, .sql_len = sizeof sql - 1, .params = &name, .n_params = 1};
+    const bool found = table && skip_locked_run(s, &query, &s->key) && s->key.n > 0;
+
+    free(table);
+    return found && skip_locked_probe(s, 0, NULL, 0, rows) && rows->n == 0;
+}
+
+/* Adds the keys to locked, if it gets the locks of their query at once. */
+static bool skip_locked_try(struct skip_locked *s, const char *keys, size_t n,
+                            struct texts *locked)
+{
+    struct transaction *t = s->v->t;
+    const struct lock_request request = {.footprint = &s->footprint,
+                                         .base = private_base(t->db),
+                                         .nowait = true,
+                                         .skips = true};
+    struct texts rows = {};
+
+    footprint_record(&s->footprint);
+    (void)skip_locked_probe(s, 0, keys, n,
+                            &rows); /* the statement will report an error */
+    footprint_record(NULL);
+    buf_fini(&rows.bytes);
+    if (s->error ||
+        row_locks_acquire(t->all->locks, &t->locking->locker, &request).result !=
+            LOCK_GRANTED)
+        return false;
+    for (size_t i = 0; i < n; i++, locked->n++, keys = skip_locked_next(keys))
+        buf_append(&locked->bytes, keys, strlen(keys) + 1);
+    return true;
+}
+
+static bool skip_locked_lock(struct skip_locked *s, struct texts *found,
+                             struct texts *locked)
+{
+    if (!skip_locked_find_key(s, found) || !skip_locked_probe(s, 1, NULL, 0, found))
+        return false;
+    const size_t wanted = found->n;
+
+    if (wanted == 0 ||
+        skip_locked_try(s, (const char *)found->bytes.data, wanted, locked))
+        return true;
+    for (size_t times = GROWTH;; times *= GROWTH) {
+        if (!skip_locked_probe(s, times, NULL, 0, found)) return false;
+        const char *key = (const char *)found->bytes.data;
+
+        buf_clear(&locked->bytes);
+        locked->n = 0;
+        for (size_t i = 0; i < found->n && locked->n < wanted;
+             i++, key = skip_locked_next(key))
+            (void)skip_locked_try(s, key, 1, locked);
+        if (locked->n == wanted || found->n < wanted * times) return true;
+    }
+}
+
+enum err skip_locked_claim(struct visit *v, struct db_stmt *statement, struct buf *text)
+{
+    static const struct row_sink_ops ops = {.columns = null_columns,
+                                            .row = skip_locked_on_row,
+                                            .rows_end = null_rows_end,
+                                            .written = null_written,
+                                            .failed = skip_locked_on_failure,
+                                            .request_failed = skip_locked_on_failure};
+    struct locking *l = v->t->locking;
+    const char *at = statement->sql, *end = at + statement->sql_len;
+    struct skip_locked s = {
+        .v = v,
+        .whole = statement,
+        .sink.ops = &ops,
+        .start = at,
+        .end = end,
+        .footprint = {.for_update = true, .whole_rows = l->footprint.whole_rows}};
+    struct texts found = {}, locked = {};
+
+    if (!l->is_fresh && !private_is_newest(v->t->db)) l->rerun = RERUN_REPLAYED;
+    if (l->rerun || !skip_locked_parse(&s)) return ERR_OK;
+    if (skip_locked_lock(&s, &found, &locked) && !s.error) {
+        skip_locked_put(text, &at, s.start, "");
+        skip_locked_put_limited(&s, text, (const char *)locked.bytes.data,
+                                buf_error(&locked.bytes) ? 0 : locked.n);
+        buf_append(text, s.end, (size_t)(end - s.end) + 1);
+        if (buf_error(text) || buf_error(&locked.bytes))
+            s.error = why_set(v->why, ERR_NOMEM, "out of memory");
+        statement->sql = (const char *)text->data;
+        statement->sql_len = text->len - 1;
+    }
+    buf_fini(&found.bytes);
+    buf_fini(&locked.bytes);
+    buf_fini(&s.key.bytes);
+    free(s.footprint.items);
+    return s.error;
+}

@@ -1,0 +1,109 @@
+"""Writes outside a transaction wait for row locks [isolation#single-writes]."""
+import pytest
+
+import hrana
+from conftest import CALM, wait_until
+from json_connection import Connection
+from test_holders import activity
+from test_read_committed import begin
+from test_row_locks import PATIENT, SCHEMA, add, db, locks, pool, read, wait_waiters
+
+__all__ = ["db", "pool"]
+
+DOUBLE = "UPDATE t SET v = v * 2 WHERE id = 1"
+PROTOCOLS = {
+    "execute": lambda node: node.execute(["UPDATE t SET v = v * ? WHERE id = ?", 2, 1]),
+    "request": lambda node: node.post("/db/request", [DOUBLE]),
+    "queue": lambda node: node.post("/db/execute?queue&wait", [DOUBLE]),
+    "script": lambda node: node.execute(f"BEGIN; {add(2)}; {DOUBLE}; COMMIT"),
+    "connection": lambda node: Connection(node).run(DOUBLE),
+    "whole transaction": lambda node: Connection(node).run("BEGIN", DOUBLE, "COMMIT"),
+    "libsql": lambda node: hrana.Stream(node)(DOUBLE),
+}
+
+
+def check_protocols(leader, node, pool):
+    for name, write in PROTOCOLS.items():
+        holder = begin(leader, read(1) + " FOR UPDATE")
+        waiting = pool.submit(write, node)
+        wait_waiters(leader)
+        holder.run("UPDATE t SET v = 4 WHERE id = 1", "COMMIT")
+        waiting.result()
+        assert leader.one(read(1)) == 8, name
+
+
+def test_a_write_waits_on_every_protocol(db, pool):
+    check_protocols(db, db, pool)
+
+
+@pytest.mark.exhaustive
+def test_a_write_waits_on_a_follower(cluster, pool):
+    cluster.start(3, *CALM, *PATIENT)
+    leader = cluster.leader()
+    Connection(leader).run(SCHEMA)
+    check_protocols(leader, next(cluster[i] for i in range(3) if cluster[i] is not leader), pool)
+
+
+def test_holders_never_fail_beside_a_busy_writer(db, pool):
+    begin(db, add(1), "COMMIT")
+    writers = [pool.submit(lambda: [db.execute(add(1)) for _ in range(50)]) for _ in range(3)]
+    for _ in range(20):
+        holder = begin(db)
+        [[v]] = holder.run(read(1) + " FOR UPDATE")
+        holder.run(f"UPDATE t SET v = {v + 1} WHERE id = 1", "COMMIT")
+    for writer in writers:
+        writer.result()
+    assert db.one(read(1)) == 181
+
+
+def test_on_a_connection_only_writes_of_other_rows_pass_a_waiting_one(db, pool):
+    holder = begin(db, add(1))
+    first = pool.submit(Connection(db).run, "UPDATE t SET v = 1 WHERE id IN (1, 2)")
+    wait_waiters(db)
+    Connection(db).run(add(3))
+    second = pool.submit(Connection(db).run, "UPDATE t SET v = 2 WHERE id = 2")
+    wait_waiters(db, 2)
+    holder.run("COMMIT")
+    first.result()
+    second.result()
+    assert db.query("SELECT v FROM t WHERE id < 4") == [[1], [2], [31]]
+
+
+def test_plain_writes_keep_their_order(db, pool):
+    holder = begin(db, add(1))
+    first = pool.submit(db.execute, add(1), "INSERT INTO tree_copy(v) VALUES('first')")
+    wait_waiters(db)
+    second = pool.submit(db.execute, "INSERT INTO tree_copy(v) VALUES('second')")
+    wait_until(lambda: sum(item.get("waiting_for") == "lock" for item in db.get("/db/activity").json["activity"]) == 2, "both writes")
+    holder.run("COMMIT")
+    first.result()
+    second.result()
+    assert db.query("SELECT v FROM tree_copy ORDER BY id") == [["first"], ["second"]]
+
+
+@pytest.mark.parametrize("key", ["", "AUTOINCREMENT"])
+def test_an_insert_neither_waits_nor_takes_a_reserved_rowid(db, key):
+    db.execute(f"CREATE TABLE n(id INTEGER PRIMARY KEY {key}, who)")
+    holder = begin(db, "INSERT INTO n(who) VALUES('holder')")
+    db.execute("INSERT INTO n(who) VALUES('single')")
+    holder.run("COMMIT")
+    db.kill()
+    assert db.start("-fk").query("SELECT * FROM n") == [[1, "holder"], [2, "single"]]
+
+
+def test_a_cancelled_write_stops_waiting(db, pool):
+    holder = begin(db, add(1))
+    waiting = pool.submit(Connection(db).error, DOUBLE)
+    wait_waiters(db)
+    db.ask("DELETE", "/db/activity/" + activity(db, waiting_for="lock")["id"])
+    assert "cancelled" in waiting.result()
+    holder.run("COMMIT")
+    assert db.one(read(1)) == 11
+
+
+def test_after_the_busy_timeout_it_is_applied_anyway(node):
+    Connection(node.start("-tx-busy-timeout", "50ms", "-tx-lease-idle-timeout", "5m")).run(SCHEMA)
+    holder = begin(node, add(1))
+    node.execute(DOUBLE)
+    assert holder.error("COMMIT").startswith("transaction conflict")
+    assert node.one(read(1)) == 20 and locks(node)["timeouts"] == 1
