@@ -1,6 +1,7 @@
 """libSQL's vector SQL."""
 import math
 import random
+import sqlite3
 import struct
 import subprocess
 
@@ -60,6 +61,12 @@ def test_values_are_those_of_libsql(node):
         "vector_distance_l2('[1,2,3]', vector('[3,1,7]'))": 4.582575798034668,
         "vector_distance_cos('[0.1,0.7]', '[0.1,0.7]')": 0,
         "vector_distance_cos('[0,0]', '[1,1]')": None,
+        "vector_distance_cos('[0.1,0.2,0.7]', '[0.3,0.6,2.1]')": 0,
+        "vector_distance_cos('[1e30,0]', '[-1,0]')": 2,
+        "vector_distance_l2('[1e30,0]', '[0,0]')": 1.0000000150474662e30,
+        "vector_distance_l2('[3e38]', '[-3e38]')": None,
+        "vector_distance_l2(x'0000807f', '[0]')": None,
+        "vector_distance_cos(x'0000807f', '[1]')": None,
         "vector_distance_l2('[]', '[]')": 0,
         "length(vector(zeroblob(4 * 65536)))": 4 * 65536,
     }.items():
@@ -71,7 +78,7 @@ def test_bad_values_and_definitions_are_named(docs):
                  "CREATE TABLE pair(a, b, e F32_BLOB(2), PRIMARY KEY(a, b)) WITHOUT ROWID")
     for statement, message in {
         **{f"SELECT vector('{text}')": "form [1,2]" for text in ["", "[", "]", "1", "[1", "[1]x"]},
-        **{f"SELECT vector('{text}')": "invalid number" for text in ["[1,]", "[,1]", "[1 2]", "[nan]", "[0x10]", "[1]]", "[[1]]", "[1e]"]},
+        **{f"SELECT vector('{text}')": "invalid number" for text in ["[1,]", "[,1]", "[1 2]", "[nan]", "[0x10]", "[1]]", "[[1]]", "[1e]", "[1e39]", "[0,-1e999]"]},
         "SELECT vector('[1' || char(0) || ',2]')": "invalid number",
         "SELECT vector_distance_cos(e, '[1,0]') FROM doc": "got NULL",
         "SELECT vector(1)": "got a number",
@@ -243,3 +250,13 @@ def test_a_search_of_more_than_the_cache_sees_each_write(node, mode):
         assert ids(node, "l2", "[0]", 9999) == [row[0] for row in node.query("SELECT id FROM big ORDER BY vector_distance_l2(e, '[0]'), id")]
         node.execute(["UPDATE big SET e = vector('[0]') WHERE id = ?", moved])
         assert node.query("SELECT big.id FROM big, vector_top_k('l2', e, 1) v WHERE big.id = ? AND v.id = big.id", moved) == [[moved]]
+
+
+def test_a_file_with_an_index_on_another_type_is_refused_with_a_remedy(node, tmp_path):
+    file = sqlite3.connect(tmp_path / "half.db")
+    file.create_function("libsql_vector_idx", 1, lambda _: None, deterministic=True)
+    file.executescript("CREATE TABLE t(e F16_BLOB(2)); INSERT INTO t VALUES(x'003c003c05'); CREATE INDEX half ON t(libsql_vector_idx(e)) WHERE 0;"
+                       "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql = replace(sql, ' WHERE 0', '')")  # libSQL leaves it empty
+    file.close()
+    text = node.start().post("/db/load", (tmp_path / "half.db").read_bytes()).text
+    assert "drop that index, and convert its column with vector32()" in text and "REINDEX" not in text, text

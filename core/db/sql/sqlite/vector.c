@@ -146,12 +146,22 @@ static void vector_finish(sqlite3_context *context, struct vector_value *v, int 
     sqlite3_free(v->owned);
 }
 
+/* Other functions take such text, because rows may hold it. */
+static int vector_require_finite(struct vector_value *v)
+{
+    for (int i = 0; v->owned && i < v->owned->dimensions; i++)
+        if (isinf(v->owned->numbers[i]))
+            return vector_fail(v, "vector: invalid number at position %d", i);
+    return SQLITE_OK;
+}
+
 static void vector_to_blob(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     struct vector_value v;
     int rc = vector_read(&v, argv[0]);
 
     (void)argc;
+    if (rc == SQLITE_OK) rc = vector_require_finite(&v);
     if (rc == SQLITE_OK)
         sqlite3_result_blob(context, v.vector.data,
                             v.vector.dimensions * (int)sizeof(float), SQLITE_TRANSIENT);

@@ -80,18 +80,46 @@ static float vector_squared_length(struct vector v)
     return vector_total(sums.squares);
 }
 
-/* The dimensions must be equal. NaN if one vector is all zeros. */
+/* For numbers whose squares overflow a float. NaN if the distance does too. */
+static float vector_distance_of_large(enum vector_metric metric, struct vector a,
+                                      struct vector b)
+{
+    double ab = 0, aa = 0, bb = 0, differences = 0;
+
+    for (size_t at = 0; at < (size_t)a.dimensions * sizeof(float); at += sizeof(float)) {
+        float x, y;
+
+        __builtin_memcpy(&x, a.data + at, sizeof x);
+        __builtin_memcpy(&y, b.data + at, sizeof y);
+        ab += (double)x * y;
+        aa += (double)x * x;
+        bb += (double)y * y;
+        differences += ((double)x - y) * ((double)x - y);
+    }
+    double distance = metric == VECTOR_L2 ? sqrt(differences) : 1 - ab / sqrt(aa * bb);
+
+    return distance <= FLT_MAX ? (float)distance : NAN;
+}
+
+/* The dimensions must be equal. NaN if one vector is all zeros, or is not finite. */
 static float vector_cosine(struct vector a, struct vector b, float b_squared_length)
 {
     struct vector_sums sums = vector_add_all(VECTOR_COSINE, a, b);
     double lengths = sqrt((double)vector_total(sums.squares) * b_squared_length);
 
-    return lengths > 0 ? (float)(1 - vector_total(sums.products) / lengths) : NAN;
+    if (!(lengths > 0)) return NAN;
+    float distance = lengths > FLT_MAX
+                         ? vector_distance_of_large(VECTOR_COSINE, a, b)
+                         : (float)(1 - vector_total(sums.products) / lengths);
+
+    return distance < 0 ? 0 : distance > 2 ? 2 : distance; /* by rounding */
 }
 
+/* NaN if it is not finite. */
 static float vector_l2(struct vector a, struct vector b)
 {
     struct vector_sums sums = vector_add_all(VECTOR_L2, a, b);
+    float squared = vector_total(sums.squares);
 
-    return sqrtf(vector_total(sums.squares));
+    return squared > FLT_MAX ? vector_distance_of_large(VECTOR_L2, a, b) : sqrtf(squared);
 }
