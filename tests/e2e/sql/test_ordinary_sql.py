@@ -115,3 +115,11 @@ def test_a_refused_optimize_does_not_empty_pragma_tables(node):
         for sql in ["SELECT name FROM pragma_table_info('t')", "PRAGMA optimize"] * 20:
             result, = node.post("/db/query", [sql], connection=connection).results
             assert "error" in result if "optimize" in sql else result.get("values") == [["a"]]
+
+
+def test_explain_needs_no_parameters(node):
+    node.start().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
+    for path in "/db/query", "/db/request", "/db/request?db_timeout=1m", "/db/request?connection=":
+        for sql in "SELECT * FROM t WHERE id = ?", "UPDATE t SET v = :v WHERE id = :id":
+            plan, program = node.post(path, ["EXPLAIN QUERY PLAN " + sql, "EXPLAIN " + sql]).results
+            assert "USING INTEGER PRIMARY KEY" in str(plan) and "Variable" in str(program), (path, plan)
