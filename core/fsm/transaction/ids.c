@@ -28,6 +28,7 @@ struct table {
 struct floor {
     uint64_t table;
     int64_t id;
+    bool is_restarted; /* by the transaction itself, so the IDs of others do not count */
 };
 
 void ids_all_init(struct ids_all *all)
@@ -106,16 +107,29 @@ static struct floor *ids_find_floor(const struct ids *ids, uint64_t table)
     return NULL;
 }
 
+/* NULL when out of memory. */
+static struct floor *ids_add_floor(struct ids *ids, const char *table)
+{
+    const struct floor none = {.table = tables_number(table)};
+
+    if (!ids_find_floor(ids, none.table)) buf_append(&ids->floors, &none, sizeof none);
+    return ids_find_floor(ids, none.table);
+}
+
 bool ids_start_above(struct ids *ids, const char *table, int64_t id)
 {
-    const struct floor next = {tables_number(table), id > HIGHEST ? 0 : id};
-    struct floor *known = ids_find_floor(ids, next.table);
+    struct floor *floor = ids_add_floor(ids, table);
 
-    if (known)
-        *known = next;
-    else
-        buf_append(&ids->floors, &next, sizeof next);
-    return !buf_error(&ids->floors);
+    if (floor) floor->id = id > HIGHEST ? 0 : id;
+    return floor != NULL;
+}
+
+/* Without memory, the IDs are only higher than SQLite's. */
+static void ids_restart(struct program_ids *chooser, const char *table)
+{
+    struct floor *floor = ids_add_floor(LIST_ITEM(chooser, struct ids, chooser), table);
+
+    if (floor) floor->is_restarted = true;
 }
 
 static void ids_add_for_commit(struct buf *out, uint64_t table, int64_t id)
@@ -138,10 +152,11 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     uint64_t number = private_table(ids->db, name, &highest);
     struct table *t = own > 0 ? ids_use(ids, number) : NULL;
     const struct floor *floor = ids_find_floor(ids, number);
+    bool keeps_own = bulk || (floor && floor->is_restarted);
 
-    if (t && !bulk)
+    if (t && !keeps_own)
         id = ids_next(ids, t, floor && floor->id >= own ? floor->id + 1 : own, highest);
-    if (t && bulk && own > t->top && own <= HIGHEST) t->top = own;
+    if (t && keeps_own && own > t->top && own <= HIGHEST) t->top = own;
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
     if (!bulk && ids->for_commit) ids_add_for_commit(ids->for_commit, number, id);
@@ -151,7 +166,8 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
 
 void ids_init(struct ids *ids, struct ids_all *all)
 {
-    *ids = (struct ids){.chooser.choose = ids_choose, .all = all};
+    *ids = (struct ids){.chooser = {.choose = ids_choose, .restart = ids_restart},
+                        .all = all};
     buf_init(&ids->told, 0);
     buf_init(&ids->tables, 0);
 }

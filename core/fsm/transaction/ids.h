@@ -2,7 +2,8 @@
 /*
  * ids: which numbers the new rows of open transactions get.  SQLite would give all of them the same,
  * and all but the first would conflict.  So each is told ids that no other has, and keeps them at
- * COMMIT.  A transaction that is alone gets what SQLite would give it.
+ * COMMIT.  A transaction that is alone gets what SQLite would give it.  So does one in a
+ * table that it has created, or whose AUTOINCREMENT counter it has written.
  *
  * Unless row locks are in use, single writes and those that come with COMMIT know nothing of that,
  * and may take an id that was told.  After such a conflict, room is left for them in that table for a while.

@@ -7,7 +7,7 @@ import time
 import peer
 import pytest
 from json_connection import Connection
-from limited_users import User, start
+from limited_users import ROUTES, User, change_users, start
 
 CANARY = "canary"
 USERS = {"app": ["query:app_*", "execute:app_*", "schema:app_*", "query:report_*", "execute:inbox", "execute:checked"]}
@@ -160,3 +160,34 @@ def test_no_function_of_an_extension_uses_tables(limited, tmp_path):
                 "CREATE TABLE app_z(v CHECK(%s))", "ALTER TABLE app_t ADD w CHECK(%s)", "ALTER TABLE app_t ADD CHECK(%s IS NULL)"]:
         assert re.match("not authorized.* run", app.result(sql % "run('SELECT 1')")["error"]), sql
         assert "error" not in app.result(sql % "harmless()"), sql
+
+
+def test_a_conflict_clause_does_not_reach_a_forbidden_table(limited):
+    app = limited()
+    app.node.execute("CREATE VIEW app_mine AS SELECT * FROM secret WHERE id = 1",
+                     "CREATE TRIGGER add_mine INSTEAD OF INSERT ON app_mine BEGIN INSERT OR ABORT INTO secret VALUES(new.id, new.v); END",
+                     "CREATE TABLE seen(id PRIMARY KEY, n)", "CREATE TRIGGER see AFTER UPDATE ON app_t BEGIN INSERT OR IGNORE INTO seen VALUES(1, new.v); END")
+    for name, send in ROUTES.items():
+        assert "UNIQUE constraint failed" in send(app, "REPLACE INTO app_mine VALUES(2, 'x')"), name
+        assert "constraint failed" not in send(app, "INSERT INTO app_t VALUES(1, 0) ON CONFLICT DO UPDATE SET v = v + 1"), name
+    assert app.node.query("SELECT v, n FROM secret, seen WHERE secret.id = 2") == [[CANARY, 2]]
+    app.node.execute("REPLACE INTO app_mine VALUES(2, 'x')")
+    assert app.node.one("SELECT v FROM secret WHERE id = 2") == "x"
+
+
+def test_a_user_cannot_keep_half_of_what_triggers_do(limited):
+    app = limited()
+    app.node.execute("CREATE TABLE credit(rest CHECK(rest >= 0))", "INSERT INTO credit VALUES(10)", "CREATE TABLE app_log(v CHECK(v <> 3))",
+                     "CREATE TRIGGER debit AFTER INSERT ON checked BEGIN INSERT INTO app_log VALUES(new.v); UPDATE credit SET rest = rest - new.v;"
+                     " SELECT RAISE(FAIL, 'noted') WHERE new.v = 2; END")
+    change_users(app.node, {"app": [*USERS["app"], "query:checked"]})
+    own = "CREATE TEMP TRIGGER own AFTER INSERT ON %s BEGIN SELECT RAISE(%s); END"
+    for request in (["INSERT OR IGNORE INTO checked VALUES(11)"], ["INSERT OR FAIL INTO checked VALUES(11)"], ["INSERT OR FAIL INTO checked VALUES(3)"],
+                    *([own % how, "INSERT INTO checked VALUES(11)"] for how in [("checked", "IGNORE"), ("checked", "FAIL, 'x'"), ("app_log", "FAIL, 'x'")])):
+        for statements in request, ["BEGIN", *request, "COMMIT"]:
+            text = app.post("/db/execute", statements).text
+            assert "error" in text and "not authorized" not in text, statements
+            assert app.node.query("SELECT rest, (SELECT count(*) FROM checked), (SELECT count(*) FROM app_log) FROM credit") == [[10, 0, 0]], statements
+    assert app.result("INSERT INTO checked VALUES(2)") == {"error": "noted"}
+    assert "CHECK" in app.result("INSERT OR FAIL INTO checked VALUES(1), (0)")["error"]
+    assert app.node.query("SELECT rest, (SELECT sum(v) FROM checked) FROM credit") == [[7, 3]]

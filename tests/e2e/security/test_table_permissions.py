@@ -384,3 +384,64 @@ def test_no_result_depends_on_a_forbidden_table(cluster, tmp_path, rounds):
         if request[0] in permitted:
             assert "error" not in first[0] and sorted(first[0].get("values", [])) == permitted[request[0]], request
     assert "not authorized" in str(runs)
+
+
+class TriggerGenerator:
+    """Random triggers of an administrator, and writes of a limited user. Each table has the columns k and v."""
+
+    CLAUSES = ["", "OR REPLACE", "OR IGNORE", "OR FAIL", "OR ABORT", "OR ROLLBACK"]
+
+    def __init__(self, seed):
+        self.random = random.Random(seed)
+
+    def write(self, table, k, v, upserts=True):
+        """The statement has {} in place of its conflict clause."""
+        return self.random.choice([
+            f"INSERT {{}} INTO {table} VALUES({k}, {v})", f"UPDATE {{}} {table} SET k = {v} WHERE k = {k}",
+            f"UPDATE {{}} {table} SET v = nullif({v} - 1, 4) WHERE k = {k}",
+            *[f"INSERT {{}} INTO {table} VALUES({k}, {v}) ON CONFLICT DO {action}" for action in ("NOTHING", "UPDATE SET v = excluded.v") if upserts]])
+
+    def body(self, *tables):
+        steps = (self.write(self.random.choice(tables), "new.k", "new.v") for _ in range(self.random.randint(1, 3)))
+        return "".join(step.format(self.random.choice(["", *self.CLAUSES[:3]])) + ";" for step in steps)
+
+    def schema(self):
+        """Only the forbidden tables have constraints, so a clause of the user has no other effect."""
+        statements = ["CREATE TABLE inbox(k, v)", "CREATE VIEW app_v AS SELECT * FROM inbox", "CREATE TABLE app_t(k, v)"]
+        for table in "secret", "deeper":
+            key, rule = (self.random.choice(["", "", "ON CONFLICT IGNORE", "ON CONFLICT REPLACE"]) for _ in range(2))
+            statements += [f"CREATE TABLE {table}(k UNIQUE {key}, v NOT NULL {rule} DEFAULT 9 CHECK(v > 0))", f"INSERT INTO {table} VALUES(1, 1), (2, 2)"]
+        statements += [f"INSERT INTO {table} VALUES(1, 1), (3, 3)" for table in ("inbox", "app_t")]
+        for event in "INSERT", "UPDATE":
+            statements += [f"CREATE TRIGGER {table}_{event} {time} {event} ON {table} BEGIN {self.body(*targets)} END" for time, table, targets in [
+                ("AFTER", "secret", ["deeper"]), (self.random.choice(["BEFORE", "AFTER"]), "inbox", ["secret", "deeper"]),
+                ("INSTEAD OF", "app_v", ["secret", "deeper"])]]
+        return statements
+
+    def request(self):
+        """What the user sends, and the same without conflict clauses. A trigger of the user may hold the clause."""
+        table, k, v = self.random.choice(["inbox", "app_v"]), self.random.randint(1, 5), self.random.randint(0, 5)
+        sql, clause = self.write(table, k, v, upserts=table == "inbox"), self.random.choice(self.CLAUSES)
+        if self.random.randrange(3):
+            return [sql.format(clause)], sql.format("")
+        return [f"CREATE {self.random.choice(['', 'TEMP'])} TRIGGER own AFTER INSERT ON app_t BEGIN {sql.format(clause)}; END",
+                f"INSERT {self.random.choice(self.CLAUSES)} INTO app_t VALUES(0, 0)", "DROP TRIGGER own"], sql.format("")
+
+
+@pytest.mark.parametrize("rounds", [8, pytest.param(300, marks=pytest.mark.soak)])
+def test_forbidden_rows_change_only_as_the_triggers_say(cluster, tmp_path, rounds):
+    """Plain SQLite runs the same writes without the user's conflict clauses."""
+    seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
+    print("SEED", seed)
+    generator, app = TriggerGenerator(seed), User(start(cluster, tmp_path, {"app": [*OWN, "query:inbox"]}), "app")
+    rows = "SELECT 1, * FROM secret UNION ALL SELECT 2, * FROM deeper UNION ALL SELECT 3, * FROM inbox ORDER BY 1, 2, 3"
+    for _ in range(int(os.environ.get("ROUNDS") or rounds)):
+        schema = generator.schema()
+        app.node.execute("DROP VIEW IF EXISTS app_v", *(f"DROP TABLE IF EXISTS {t}" for t in ("inbox", "app_t", "secret", "deeper")), *schema)
+        with contextlib.closing(sqlite3.connect(":memory:", isolation_level=None)) as plain:
+            plain.executescript(";".join(schema))
+            for request, without_clause in (generator.request() for _ in range(20)):
+                with contextlib.suppress(sqlite3.IntegrityError):
+                    plain.execute(without_clause)
+                assert "not authorized" not in app.post("/db/execute", request).text, request
+                assert app.node.query(rows) == [list(row) for row in plain.execute(rows)], (schema, request)

@@ -148,3 +148,26 @@ def test_a_rebuild_keeps_the_references_of_children(node):
         assert node.query("SELECT \"table\", (SELECT count(*) FROM c) FROM pragma_foreign_key_list('c')") == [["p", 3]]
     node.execute(ON, *WAYS["rename first"][:3])
     assert node.query("SELECT \"table\" FROM pragma_foreign_key_list('c')") == [["old"]]
+
+
+INDEXED = "(id INTEGER PRIMARY KEY, n TEXT COLLATE NOCASE, m INT)"
+INDEX, COPY, RENAME = "CREATE UNIQUE INDEX pn ON p(m, n)", "INSERT INTO np SELECT * FROM p WHERE {}", "ALTER TABLE np RENAME TO p"
+INDEXED_WAYS = [
+    ["CREATE TABLE np" + INDEXED, COPY, DROP, RENAME, INDEX],
+    ["CREATE TABLE np" + INDEXED, COPY, "DROP INDEX pn", DROP, RENAME, INDEX],
+    ["CREATE TABLE np" + INDEXED, COPY, DROP, "ALTER TABLE c RENAME TO moved", RENAME, INDEX, "ALTER TABLE moved RENAME TO c"],
+    ["CREATE TABLE np AS SELECT * FROM p", DROP, "CREATE TABLE p" + INDEXED, INDEX, "INSERT INTO p SELECT * FROM np WHERE {}", "DROP TABLE np"],
+]
+
+
+def test_a_rebuild_counts_the_keys_of_a_separate_unique_index(node):
+    node.start("-fk")
+    for way, action, rows, send in itertools.product(INDEXED_WAYS, ["NO ACTION", "CASCADE"], ["1", "id = 1"], ["request", "stream"]):
+        key = f"ON DELETE {action} DEFERRABLE INITIALLY DEFERRED"
+        node.execute("DROP TABLE IF EXISTS c", "DROP TABLE IF EXISTS p", "CREATE TABLE p" + INDEXED, INDEX, "INSERT INTO p VALUES(1, 'a', 1), (2, '2', 2)",
+                     f"CREATE TABLE c(n, m, id REFERENCES p {key}, FOREIGN KEY(n, m) REFERENCES p(n, m) {key})",
+                     "INSERT INTO c VALUES('A', '1', 1), (2, 2, 1), ('old', 1, 1), (NULL, 5, NULL)", params="?nofk")
+        statements = ["BEGIN", *(sql.format(rows) for sql in way), "COMMIT"]
+        response = node.post("/db/execute", statements).text if send == "request" else str(Stream(node)(*statements, CLOSE))
+        assert ("error" not in response and "SQLITE" not in response) == (rows == "1"), (statements, action, response)
+        assert node.query("SELECT rowid FROM pragma_foreign_key_check") == [[3]]

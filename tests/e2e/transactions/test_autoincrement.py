@@ -99,3 +99,32 @@ def test_concurrent_transactions_and_other_tables_do_not_wait(db, first, options
     b.run("COMMIT")
     a.run("COMMIT")
     assert lease(db)["grants"] == 0
+
+
+JOB = "CREATE TABLE job(id INTEGER PRIMARY KEY AUTOINCREMENT, v)"
+RESETS = [["DELETE FROM job", "DELETE FROM sqlite_sequence WHERE name = 'job'"], ["DELETE FROM job", "DELETE FROM sqlite_sequence"],
+          ["DELETE FROM job; UPDATE sqlite_sequence SET seq = 0"], ["DELETE FROM job", "INSERT INTO plain VALUES(0)"], ["DROP TABLE job", JOB],
+          [JOB.replace("job", "n"), "DROP TABLE job", "ALTER TABLE n RENAME TO job"]]
+
+
+def test_a_transaction_that_resets_the_counter_starts_at_1(db):
+    db.execute("CREATE TRIGGER reset AFTER INSERT ON plain BEGIN DELETE FROM sqlite_sequence; END")
+    for first, last in ("BEGIN", "COMMIT"), ("SAVEPOINT s", "RELEASE s"):
+        for reset in RESETS:
+            db.execute("INSERT INTO job VALUES(50, 0)")
+            a = reader(db, first)
+            for sql in reset:
+                a.run(sql)
+            assert a.run(INSERT) + a.run(INSERT) == [[1], [2]], reset
+            a.run(last)
+            assert db.query("SELECT id, seq FROM job, sqlite_sequence") == [[1, 2], [2, 2]], reset
+
+
+def test_the_ids_of_others_count_unless_the_transaction_has_restarted_that_table(db):
+    db.execute(JOB.replace("job", "other"), "INSERT INTO other VALUES(7, 0)")
+    a = reader(db)
+    db.execute("INSERT INTO job VALUES(50, 0)", "DELETE FROM job", "INSERT INTO plain(rowid) VALUES(9)")
+    a.run("UPDATE sqlite_sequence SET seq = 20 WHERE name = 'other'", JOB.replace("job", "IF NOT EXISTS job"))
+    assert a.run(INSERT) == [[51]]
+    assert a.run("DROP TABLE plain", "CREATE TABLE plain(a)", "INSERT INTO plain VALUES(0) RETURNING rowid") == [[1]]
+    a.run("COMMIT")

@@ -10,7 +10,8 @@
 enum { /* what a statement has shown so far */
        ACCESS_BORROWS = 1,
        ACCESS_MATCHES_PATTERN = 2, /* these two in a view or a trigger */
-       ACCESS_USES_ZONE = 4
+       ACCESS_USES_ZONE = 4,
+       ACCESS_WRITES_FORBIDDEN = 8 /* in a trigger that the user cannot drop */
 };
 
 static bool access_setting(Parse *parse, const char *name, bool is_on)

@@ -52,60 +52,133 @@ static int drop_key_id(const FKey *key)
     return id;
 }
 
+/* For sqlite3_free(). */
+static char *drop_key_name(const char *schema, const FKey *key, const char *child)
+{
+    return sqlite3_mprintf("%Q %Q %Q %d", schema, key->zTo, child, drop_key_id(key));
+}
+
+static const struct drop_key *drop_find_note(const sqlite3 *db, const char *name)
+{
+    const struct drop_key *noted = db->dropped_keys;
+
+    while (noted && sqlite3StrICmp(noted->name, name) != 0) noted = noted->next;
+    return noted;
+}
+
+static int drop_add_note(sqlite3 *db, const char *name, i64 settled)
+{
+    struct drop_key *noted = sqlite3_malloc64(sizeof *noted + strlen(name) + 1);
+
+    if (!noted) return SQLITE_NOMEM;
+    *noted = (struct drop_key){.next = db->dropped_keys, .settled = settled};
+    memcpy(noted->name, name, strlen(name) + 1);
+    db->dropped_keys = noted;
+    return SQLITE_OK;
+}
+
+/* The parent's column for column i of the key, and its collation. NULL if there is none. */
+static const char *drop_parent_column(Table *parent, const FKey *key, int i,
+                                      const char **collation)
+{
+    const Index *primary = sqlite3PrimaryKeyIndex(parent);
+    int column = key->nCol == 1 ? parent->iPKey : -1;
+
+    *collation = NULL;
+    if (key->aCol[i].zCol) {
+        column = sqlite3ColumnIndex(parent, key->aCol[i].zCol);
+        if (column >= 0) *collation = sqlite3ColumnColl(&parent->aCol[column]);
+    } else if (primary && primary->nKeyCol == key->nCol) {
+        column = primary->aiColumn[i];
+        *collation = primary->azColl[i];
+    }
+    if (!*collation) *collation = sqlite3StrBINARY;
+    return column < 0 ? NULL : parent->aCol[column].zCnName;
+}
+
+/* Unlike PRAGMA foreign_key_check, it needs no unique index, which a rebuild creates last. The
+ * unary plus leaves the affinity to the parent. False if the parent lacks a column. */
+static bool drop_append_lacks_parent(sqlite3_str *text, const char *schema, Table *parent,
+                                     const FKey *key)
+{
+    const char *collation;
+
+    sqlite3_str_appendall(text, " AND CASE WHEN ");
+    for (int i = 0; i < key->nCol; i++) {
+        if (!drop_parent_column(parent, key, i, &collation)) return false;
+        sqlite3_str_appendf(text, "%c+\"%w\" COLLATE \"%w\"", i ? ',' : '(',
+                            key->pFrom->aCol[key->aCol[i].iFrom].zCnName, collation);
+    }
+    for (int i = 0; i < key->nCol; i++)
+        sqlite3_str_appendf(text, "%s\"%w\"", i ? "," : ") IN (SELECT ",
+                            drop_parent_column(parent, key, i, &collation));
+    sqlite3_str_appendf(text, " FROM \"%w\".\"%w\") THEN 0 ELSE 1 END", schema,
+                        parent->zName);
+    return true;
+}
+
 /* Counts the key's orphans, or all rows that need a parent. */
-static int drop_count(sqlite3 *db, const char *schema, const FKey *key, bool all, i64 *n)
+static int drop_count(sqlite3 *db, const char *schema, Table *parent, const FKey *key,
+                      bool all, i64 *n)
 {
     const Table *child = key->pFrom;
-    const int id = drop_key_id(key);
     sqlite3_str *text = sqlite3_str_new(db);
     sqlite3_xauth authorizer = db->xAuth;
     sqlite3_stmt *s = NULL;
 
-    sqlite3_str_appendf(text,
-                        all ? "SELECT 1 FROM \"%w\".\"%w\" WHERE 1"
-                            : "PRAGMA \"%w\".foreign_key_check(\"%w\")",
-                        schema, child->zName);
-    for (int i = 0; all && i < key->nCol; i++)
+    sqlite3_str_appendf(text, "SELECT count(*) FROM \"%w\".\"%w\" WHERE 1", schema,
+                        child->zName);
+    for (int i = 0; i < key->nCol; i++)
         sqlite3_str_appendf(text, " AND \"%w\" NOTNULL",
                             child->aCol[key->aCol[i].iFrom].zCnName);
+    bool fits = all || drop_append_lacks_parent(text, schema, parent, key);
     char *sql = sqlite3_str_finish(text);
+    int rc = !sql ? SQLITE_NOMEM : fits ? SQLITE_OK : SQLITE_ERROR;
 
     db->xAuth = NULL;
-    int rc = sql ? sqlite3_prepare_v2(db, sql, -1, &s, NULL) : SQLITE_NOMEM;
-
-    *n = 0;
-    while (rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW)
-        *n += all || sqlite3_column_int(s, 3) == id;
+    if (rc == SQLITE_OK) rc = sqlite3_prepare_v2(db, sql, -1, &s, NULL);
+    *n =
+        rc == SQLITE_OK && sqlite3_step(s) == SQLITE_ROW ? sqlite3_column_int64(s, 0) : 0;
     if (rc == SQLITE_OK) rc = sqlite3_finalize(s);
     db->xAuth = authorizer;
     sqlite3_free(sql);
     return rc;
 }
 
-static int drop_note_key(sqlite3 *db, const char *schema, const FKey *key,
-                         const char *name, enum drop_event event)
+/* DROP TABLE skips a key whose unique index has been dropped before. */
+static bool drop_counts_children(sqlite3 *db, Table *parent, FKey *key)
 {
-    struct drop_key *noted = sqlite3_malloc64(sizeof *noted + strlen(name) + 1);
-    bool counted = event == DROP_DROPPED && !drop_has_action(key);
+    Index *index = NULL;
+    Parse silent;
 
-    if (!noted) return SQLITE_NOMEM;
-    memcpy(noted->name, name, strlen(name) + 1);
-    noted->next = db->dropped_keys;
-    db->dropped_keys = noted;
-    return drop_count(db, schema, key, counted, &noted->settled);
+    if (drop_has_action(key)) return false;
+    sqlite3ParseObjectInit(&silent, db);
+    silent.disableTriggers = 1;
+    bool is_found = plain_sqlite3FkLocateIndex(&silent, parent, key, &index, NULL) == 0;
+
+    sqlite3ParseObjectReset(&silent);
+    return is_found;
 }
 
-static int drop_recount_key(sqlite3 *db, const char *schema, const FKey *key,
-                            const char *name)
+static int drop_note_key(sqlite3 *db, const char *schema, Table *parent, FKey *key,
+                         const char *name, enum drop_event event)
 {
-    const struct drop_key *noted = db->dropped_keys;
+    bool counted = event == DROP_DROPPED && drop_counts_children(db, parent, key);
+    i64 settled;
+    int rc = drop_count(db, schema, parent, key, counted, &settled);
+
+    return rc == SQLITE_OK || rc == SQLITE_ERROR ? drop_add_note(db, name, settled) : rc;
+}
+
+static int drop_recount_key(sqlite3 *db, const char *schema, Table *parent,
+                            const FKey *key, const char *name)
+{
+    const struct drop_key *noted = drop_find_note(db, name);
     i64 *violations = key->isDeferred ? &db->nDeferredCons : &db->nDeferredImmCons;
     i64 orphans;
 
-    if (!key->isDeferred && !(db->flags & SQLITE_DeferFKs)) return SQLITE_OK;
-    while (noted && sqlite3StrICmp(noted->name, name) != 0) noted = noted->next;
-    if (!noted) return SQLITE_OK;
-    int rc = drop_count(db, schema, key, false, &orphans);
+    if (!noted || (!key->isDeferred && !(db->flags & SQLITE_DeferFKs))) return SQLITE_OK;
+    int rc = drop_count(db, schema, parent, key, false, &orphans);
 
     if (rc == SQLITE_OK) *violations = MAX(0, *violations + orphans - noted->settled);
     return rc;
@@ -116,25 +189,24 @@ static void drop_on_event(sqlite3_context *context, int argc, sqlite3_value **ar
 {
     sqlite3 *db = sqlite3_context_db_handle(context);
     const Db *in = &db->aDb[sqlite3_value_int(argv[0])];
-    const char *parent = (const char *)sqlite3_value_text(argv[1]);
+    const char *table = (const char *)sqlite3_value_text(argv[1]);
+    Table *parent = table ? sqlite3HashFind(&in->pSchema->tblHash, table) : NULL;
     enum drop_event event = (enum drop_event)sqlite3_value_int(argv[2]);
-    int rc = parent ? SQLITE_OK : SQLITE_NOMEM;
+    int rc = table ? SQLITE_OK : SQLITE_NOMEM;
 
     (void)argc;
-    for (const FKey *key = parent ? sqlite3HashFind(&in->pSchema->fkeyHash, parent)
-                                  : NULL;
+    for (FKey *key = parent ? sqlite3HashFind(&in->pSchema->fkeyHash, table) : NULL;
          key && rc == SQLITE_OK; key = key->pNextTo) {
-        char *name = sqlite3_mprintf("%Q %Q %Q %d", in->zDbSName, parent,
-                                     key->pFrom->zName, drop_key_id(key));
+        char *name = drop_key_name(in->zDbSName, key, key->pFrom->zName);
 
         if (!name)
             rc = SQLITE_NOMEM;
         else if (event == DROP_RETURNED)
-            rc = drop_recount_key(db, in->zDbSName, key, name);
+            rc = drop_recount_key(db, in->zDbSName, parent, key, name);
         else
-            rc = drop_note_key(db, in->zDbSName, key, name, event);
+            rc = drop_note_key(db, in->zDbSName, parent, key, name, event);
         sqlite3_free(name);
-        /* "foreign key mismatch", which SQLite reports when a row is written. */
+        /* The parent lacks the key's columns, which SQLite reports when a row is written. */
         if (rc == SQLITE_ERROR) rc = SQLITE_OK;
     }
     if (rc != SQLITE_OK) sqlite3_result_error_code(context, rc);
@@ -173,6 +245,25 @@ static void drop_before_rename(Parse *parse, const Table *table)
 {
     if (parse->db->flags & SQLITE_LegacyAlter)
         drop_code_event(parse, table->pSchema, table->zName, DROP_RENAMED);
+}
+
+/* The old notes stay, in case the rename is rolled back. */
+static void drop_after_rename(Parse *parse, const Table *child, const char *new_name)
+{
+    sqlite3 *db = parse->db;
+    const char *schema = db->aDb[sqlite3SchemaToIndex(db, child->pSchema)].zDbSName;
+
+    if (!db->dropped_keys || !IsOrdinaryTable(child)) return;
+    for (const FKey *key = child->u.tab.pFKey; key; key = key->pNextFrom) {
+        char *from = drop_key_name(schema, key, child->zName);
+        char *to = drop_key_name(schema, key, new_name);
+        const struct drop_key *noted = from ? drop_find_note(db, from) : NULL;
+
+        if (!from || !to || (noted && drop_add_note(db, to, noted->settled) != SQLITE_OK))
+            sqlite3OomFault(db);
+        sqlite3_free(from);
+        sqlite3_free(to);
+    }
 }
 
 static void drop_after_naming(Parse *parse, const Table *table, const char *name)
