@@ -301,9 +301,9 @@ def test_invalid_url_is_rejected(node, url):
 
 
 def test_a_legacy_rename_comes_with_its_pragmas(db, node):
-    node.execute("CREATE TABLE before_rename(a)", "PRAGMA legacy_alter_table=ON")
+    node.execute("CREATE TABLE before_rename(a)")
     with db.changes(ddl=True) as stream:
-        node.execute("ALTER TABLE before_rename RENAME TO b", "PRAGMA foreign_keys=ON", "ALTER TABLE b RENAME TO c")
+        node.execute("PRAGMA legacy_alter_table=ON", "ALTER TABLE before_rename RENAME TO b", "PRAGMA foreign_keys=ON", "ALTER TABLE b RENAME TO c")
         assert [(change.legacy_alter_table, change.foreign_keys) for change in (next(stream), next(stream))] == [(True, False), (True, True)]
 
 

@@ -348,7 +348,6 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         return SQLITE_OK;
     case SQLITE_SELECT: seen->select = true; return SQLITE_OK;
     case SQLITE_FUNCTION:
-        if (b && strcasecmp(b, "changes") == 0) seen->counts = true;
         if (b && c->writer && local_has_function(b)) {
             seen->local = true;
             seen->local_any_table |= local_function_reads_tables(b);

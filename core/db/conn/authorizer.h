@@ -44,7 +44,6 @@ struct db_seen {
     bool adds;            /* makes an index, a view or a trigger there */
     bool makes;           /* as CREATE: what it names is not there already */
     bool alter_table;     /* is ALTER TABLE */
-    bool counts;          /* uses changes() */
     bool looks;           /* finds rows, by a plan */
     bool statistics;      /* writes to the planner's figures */
     bool pragma;          /* any PRAGMA */

@@ -73,7 +73,6 @@ struct db_conn {
     struct db_lowered lowered;        /* by the running string of a writer */
     struct db_entropy entropy;        /* of a reader: for its random() */
     bool lacks_counters, lacks_total; /* COUNTER_UNKNOWN is installed */
-    sqlite3_stmt *count_nothing;      /* owned; of the writer (counters.c) */
     int64_t *fts5_cursors; /* of the writer: FTS5's count of them; may be NULL */
     struct db_permissions permissions;
 };

@@ -36,12 +36,11 @@ static int64_t *functions_find_fts5_cursors(sqlite3 *sqlite)
     return NULL;
 }
 
-int functions_next(struct db_conn *c, const struct db_prep *p)
+void functions_next(struct db_conn *c)
 {
     c->fn->stmt++;
     c->fn->seeded = false;
     if (c->fts5_cursors) *c->fts5_cursors = 0; /* none is open now */
-    return counters_next(c, p);
 }
 
 static struct keystream *functions_generator(struct db_conn *c)

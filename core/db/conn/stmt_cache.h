@@ -33,7 +33,6 @@ enum db_prep_flag {
     PREP_ALTER = 1 << 11,       /* ALTER TABLE: goes through all views and triggers */
     PREP_ALL_TABLES = 1 << 12,  /* ANALYZE, REINDEX: may go through the list of tables */
     PREP_FILLS_TABLE = 1 << 13, /* CREATE TABLE AS: conn->new_table */
-    PREP_COUNTS = 1 << 14,      /* uses changes() */
     PREP_LOOK_AFTER = 1 << 15,  /* can the schema still be read, and soon enough? */
     PREP_OF_NODE = 1 << 16,     /* its rows may differ from node to node */
     PREP_ADDS = 1 << 17,        /* makes something in main, and does nothing else */

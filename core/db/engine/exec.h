@@ -15,6 +15,7 @@
 #include "core/base/text.h"
 #include "core/db/engine/internal.h"
 #include "core/db/engine/overlay.h"
+#include "core/db/engine/scope.h"
 #include "core/db/engine/step_list.h"
 #include "core/db/import/adopt.h"
 
@@ -84,6 +85,7 @@ struct run {
     char fault[TEXT_BRIEF_MAX]; /* why */
     char said[DB_WORDS_MAX];    /* by SQLite of a failure, before it was asked for more */
     uint64_t client_settings;   /* the connection settings as the client knows them */
+    uint64_t scoped;            /* those that end with the request (scope.h), or 0 */
     bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
     bool temp_misfits;        /* see temp_image_misfits() */
@@ -149,6 +151,13 @@ void exec_join_batch(struct run *r);
 void exec_stand_alone(struct run *r);
 void exec_share_no_longer(struct run *r);
 bool exec_may_share(struct run *r, const struct db_prep *p, bool last);
+
+/* exec_scope.c */
+/* After any attempt to prepare. False: the statement sets nothing that ends with the request. */
+bool exec_see_scoped(struct run *r);
+/* Before the prepared statement runs. False: it has failed. */
+bool exec_check_scope(struct run *r, const struct exec_cursor *cur);
+void exec_end_scope(struct run *r);
 
 /* exec_statement.c */
 void exec_end_deferring(struct run *r);

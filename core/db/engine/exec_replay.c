@@ -123,10 +123,6 @@ bool exec_run_told(struct run *r, const struct db_told *told)
     struct step_cursor c = {.told = told, .stmts = r->req->stmts};
     const bool counted = r->counted;
 
-    if (!r->stateful) {
-        sqlite3_set_last_insert_rowid(r->c->sqlite, 0);
-        d->rows_affected = 0;
-    }
     /* With other foreign keys, say, DROP TABLE would tell the same and delete other rows. */
     bool same = !told->settings || told->settings == db_settings_print(d);
     d->verdict = same && !r->temp_misfits ? VERDICT_UNDONE : VERDICT_CONFLICT;

@@ -18,6 +18,10 @@
 /* The value that applies to a connection that has not set its own. */
 int overlay_cluster_value(struct db_conn *c, enum conn_setting which);
 
+/* SQLite's own value, which these two leave out of c->overlay. -1 after an error. */
+int overlay_read(struct db_conn *c, enum conn_setting which);
+void overlay_set(struct db_conn *c, enum conn_setting which, int value);
+
 /* Whether overlay_apply() would change SQLite's state. No transaction may be open then. */
 bool overlay_differs(struct db_conn *c, uint64_t settings);
 /* 0 restores the cluster's settings. Sets c->dirty if only reopening can undo the change.

@@ -165,9 +165,7 @@ char *own_taken(sqlite3 *sqlite, int *rc)
         "SELECT name||suffix, sql, suffix FROM main.sqlite_schema CROSS JOIN ends"
         " WHERE type='table' AND rootpage=0 AND sql NOT NULL"
         " AND lower(name||suffix) IN (SELECT lower(name) FROM other) "
-        "UNION ALL SELECT name, NULL, NULL FROM other WHERE lower(name) GLOB 'sqlite_*' "
-        "UNION ALL SELECT name, NULL, NULL FROM main.sqlite_schema"
-        " WHERE lower(name)='" DB_NOTHING "'";
+        "UNION ALL SELECT name, NULL, NULL FROM other WHERE lower(name) GLOB 'sqlite_*'";
     sqlite3_stmt *s = NULL;
     char *name = NULL;
 

@@ -50,6 +50,4 @@ bool own_too_large(sqlite3 *sqlite, struct own_size *read);
 #define DB_OWN_TOO_LARGE                                                                 \
     "sqlite_stat1 is for the planner's figures and may have 32 MiB: delete rows of it"
 
-#define DB_NOTHING "sqlite_rq_nothing" /* a table of its own */
-
 #endif

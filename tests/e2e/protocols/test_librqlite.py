@@ -439,8 +439,8 @@ def rows_of(index, n):
 
 
 def test_a_legacy_rename_comes_with_its_pragmas(node, follow):
-    before = written(node.start("-fk"), "CREATE TABLE t(n)", "PRAGMA legacy_alter_table=ON")
-    index = written(node, "ALTER TABLE t RENAME TO u", "DROP TABLE u")
+    before = written(node.start("-fk"), "CREATE TABLE t(n)")
+    index = written(node, "PRAGMA legacy_alter_table=ON", "ALTER TABLE t RENAME TO u", "DROP TABLE u")
     assert follow([node], before, "ddl")(3)[1:] == ["pragmas 3: ddl %d ALTER TABLE t RENAME TO u" % index, "ddl %d.1 DROP TABLE u" % index]
 
 

@@ -76,7 +76,7 @@ def test_a_write_that_holds_up_all_others_is_told_of(node, directory):
 def test_a1_every_kind_of_endless_write_ends(node, sql):
     node.start("-db-max-write-time", "200ms")
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)", "CREATE VIRTUAL TABLE ft USING fts5(x)",
-                 "CREATE TABLE loop(x)", "PRAGMA recursive_triggers=1",
+                 "CREATE TABLE loop(x)",
                  "CREATE TRIGGER again AFTER INSERT ON loop BEGIN "
                  "DELETE FROM loop; INSERT INTO t " + ENDLESS + "i FROM c; END")
     for params in ("", "?transaction", "?db_timeout=1h"):  # a client may only ask for less

@@ -71,10 +71,10 @@ def test_secure_delete_keeps_deleted_rows_out_of_backups(node):
 
 
 def test_a_load_leaves_only_the_protective_settings_on(node):
-    node.start().execute(SECURE + "=ON", "PRAGMA foreign_keys=ON", "PRAGMA recursive_triggers=ON", "CREATE TABLE other(a)")
+    node.start().execute(SECURE + "=ON", "PRAGMA foreign_keys=ON", "PRAGMA analysis_limit=7", "CREATE TABLE other(a)")
     assert node.post("/db/load", node.get("/db/backup").body).results == []
     for _ in range(2):
-        assert [node.one("PRAGMA " + name) for name in ("secure_delete", "foreign_keys", "recursive_triggers")] == [1, 1, 0]
+        assert [node.one("PRAGMA " + name) for name in ("secure_delete", "foreign_keys", "analysis_limit")] == [1, 1, 0]
         assert not backup_keeps_deleted_rows(node)
         node.kill().start()
 

@@ -36,7 +36,7 @@ SELECT sql FROM (SELECT * FROM sqlite_master UNION ALL SELECT * FROM sqlite_temp
 PRAGMA main.foreign_key_list("people")
 PRAGMA main.index_list("people")
 PRAGMA main.index_xinfo("people_name")
-PRAGMA legacy_alter_table = ON
+PRAGMA legacy_alter_table = ON; ALTER TABLE alembic_version ADD note; PRAGMA legacy_alter_table = OFF
 PRAGMA legacy_alter_table = OFF
 PRAGMA foreign_key_check
 PRAGMA foreign_keys = OFF
@@ -65,7 +65,7 @@ select exists (select 1 from "main".sqlite_master where name = 'people' and type
 SELECT EXISTS(SELECT 1 FROM pragma_table_info('people') WHERE name='name')
 PRAGMA encoding
 PRAGMA quick_check
-PRAGMA recursive_triggers='ON'
+PRAGMA recursive_triggers='ON'; SELECT 1
 EXPLAIN QUERY PLAN SELECT * FROM people
 SELECT null as TABLE_CAT, null as TABLE_SCHEM, tblname as TABLE_NAME, ct as ordpos FROM (SELECT name as tblname, 1 as ct FROM sqlite_schema) ORDER BY TABLE_NAME
 PRAGMA application_id
@@ -201,7 +201,7 @@ def test_a_queued_request_counts_no_changes_of_others(node, flags):
     node.execute("CREATE TABLE t (a)", "CREATE TABLE c (a, n DEFAULT (changes()), total DEFAULT (total_changes()))",
                  "CREATE VIEW v AS SELECT changes() AS n")
     two = "INSERT INTO t VALUES (1), (2)"
-    for request in ([two], ["INSERT INTO c(a) VALUES (1)"], ["INSERT INTO c(a) SELECT n + 2 FROM v"]):
+    for request in ([two], ["INSERT INTO c(a, n) VALUES (1, 0)"], ["DELETE FROM t WHERE 0", "INSERT INTO c(a) SELECT n + 2 FROM v"]):
         node.post("/db/execute?queue", request)
     node.post("/db/execute?queue&wait", [two, "INSERT INTO c(a) VALUES (9)"])
     assert node.query("SELECT * FROM c ORDER BY a") == [[1, 0, 0], [2, 0, 0], [9, 2, 2]]

@@ -1,5 +1,6 @@
 """A value or row above the limit fails its statement, which leaves no change, and the transaction continues."""
 import pytest
+from hrana import CLOSE, Stream
 from json_connection import Connection
 
 pytestmark = pytest.mark.exhaustive
@@ -18,6 +19,7 @@ FAILING = [
 ]
 BEFORE = ["INSERT INTO plain VALUES(1, 0, 0), (2, 0, 0)", "INSERT INTO keyed VALUES('one', 0, 0)", "INSERT INTO search VALUES('word', '')"]
 AFTER = "INSERT INTO plain VALUES(3, 0, 0)"
+ROLLED_BACK = "the whole transaction was rolled back"
 
 
 @pytest.fixture
@@ -63,8 +65,19 @@ def test_an_atomic_request_applies_nothing(db):
     assert db.query("SELECT * FROM plain") == []
 
 
-def test_a_virtual_table_that_has_deleted_the_old_row_rolls_back_the_transaction(db):
+def test_a_client_is_told_of_a_rollback_and_nothing_after_it_commits_alone(db):
+    """The virtual table has deleted the old row, and has no statement journal."""
+    update = f"UPDATE search SET a = {BIG}, b = {BIG} WHERE rowid = 1"
     db.execute(*BEFORE, AFTER)
-    results = db.execute("BEGIN", AFTER, f"UPDATE search SET a = {BIG}, b = {BIG} WHERE rowid = 1", "COMMIT", errors=True)
-    assert "string or blob too big" in results[2]["error"]
+    results = db.execute("BEGIN", AFTER, update, AFTER, "COMMIT", errors=True)
+    assert len(results) == 3 and results[2]["error"].startswith("string or blob too big") and ROLLED_BACK in results[2]["error"]
+    for begin in "BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT s":
+        for opening in [begin, AFTER], []:
+            connection = Connection(db)
+            for sql in opening:
+                connection.run(sql)
+            assert ROLLED_BACK in connection.error(*[] if opening else [begin, AFTER], update)
+            assert not connection.info["autocommit"] and "was aborted" in connection.error(AFTER)
+            connection.run("ROLLBACK")
+    assert "SQLITE" in str(Stream(db)("BEGIN", AFTER, update, AFTER, "COMMIT", CLOSE))
     assert_only_the_others_were_applied(db)

@@ -202,7 +202,7 @@ def test_others_can_read_the_file_and_not_write_to_it(node):
                 lambda: node.post("/db/load", node.get("/db/backup").body),
                 lambda: node.execute("VACUUM"),
                 lambda: node.execute("CREATE TEMP TABLE x(a); DELETE FROM x"),
-                lambda: node.execute("PRAGMA recursive_triggers=1"),
+                lambda: node.execute("PRAGMA case_sensitive_like=1"),
                 lambda: node.execute("DELETE FROM t WHERE id % 2")):
         act()
         for sql in "UPDATE t SET x = 'wrong'", "CREATE TABLE wrong(a)", "PRAGMA user_version = 7", "BEGIN IMMEDIATE":

@@ -91,7 +91,7 @@ def test_nobody_sees_it_before_commit_and_rollback_leaves_nothing(db):
     ("SELECT id FROM t", "ALTER TABLE t ADD w", False),
     ("SELECT 'a' LIKE 'A'", "PRAGMA case_sensitive_like=1", True),
     ("INSERT INTO child VALUES(2);DELETE FROM child", "PRAGMA foreign_keys=OFF", True),  # though it is told the same
-    ("ALTER TABLE t RENAME TO t2", "PRAGMA legacy_alter_table=ON", True),
+    ("ALTER TABLE t RENAME TO t2", "PRAGMA legacy_alter_table=ON; SELECT 1", False),
     ("DELETE FROM t", "PRAGMA foreign_keys=ON", False),
     ("SELECT seq FROM sqlite_sequence", "INSERT INTO u DEFAULT VALUES", True),
     ("SELECT seq FROM sqlite_sequence", "INSERT OR IGNORE INTO u(a) VALUES(0)", True),  # which changes no row

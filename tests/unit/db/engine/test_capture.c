@@ -187,14 +187,15 @@ static void assert_model(struct fixture *f, struct model *m, const struct db_sta
     assert_int_equal(db_changed_index(f->db), db_changed_index(g.db));
     g.ctx = f->ctx;
     g.commit_late = f->commit_late;
+    assert_int_equal(sqlite3_last_insert_rowid(f->db->w->sqlite),
+                     sqlite3_last_insert_rowid(g.db->w->sqlite));
     char mine[200];
-    snprintf(mine, sizeof mine, "%s",
-             request(f, "SELECT last_insert_rowid()", "INSERT INTO t(v) VALUES('both')",
-                     "PRAGMA recursive_triggers", NULL));
-    assert_text(request(&g, "SELECT last_insert_rowid()",
-                        "INSERT INTO t(v) VALUES('both')", "PRAGMA recursive_triggers",
-                        NULL),
-                mine);
+    snprintf(
+        mine, sizeof mine, "%s",
+        request(f, "INSERT INTO t(v) VALUES('both')", "PRAGMA analysis_limit", NULL));
+    assert_text(
+        request(&g, "INSERT INTO t(v) VALUES('both')", "PRAGMA analysis_limit", NULL),
+        mine);
     assert_true(hash_of(f->db) == hash_of(g.db));
     fixture_close(&g);
 }
@@ -213,7 +214,7 @@ static const char *random_write(struct rand *r, char *sql, size_t size)
         break;
     case 3: snprintf(sql, size, "DROP INDEX IF EXISTS i%d", t); break;
     case 4: return "VACUUM";
-    case 5: return "PRAGMA recursive_triggers=1";
+    case 5: return "PRAGMA analysis_limit=1";
     case 6: return "PRAGMA incremental_vacuum(5)";
     case 7: return "DELETE FROM t WHERE id > 5";
     case 8:

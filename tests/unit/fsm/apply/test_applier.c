@@ -252,11 +252,11 @@ static void e7_an_entry_tells_whether_foreign_keys_are_enforced_in_it(void **sta
     write_sql(f, "INSERT INTO c VALUES(1, 7, 0)");
     f->keys = DB_KEYS_ON;
     write_sql(f, "INSERT INTO c VALUES(2, 7, 0)");
-    write_sql(f, "INSERT INTO c VALUES(3, NULL, last_insert_rowid())");
+    assert_int_equal(sqlite3_last_insert_rowid(f->db->w->sqlite), 1);
+    write_sql(f, "INSERT INTO c VALUES(3, NULL, 0)");
     f->keys = DB_KEYS_UNTOLD;
-    write_sql(f, "INSERT INTO c VALUES(4, 7, last_insert_rowid())");
+    write_sql(f, "INSERT INTO c VALUES(4, 7, 0)");
     assert_int_equal(dbconn_int(f->db->w, "SELECT sum(1 << i) FROM c"), 2 + 8 + 16);
-    assert_int_equal(dbconn_int(f->db->w, "SELECT sum(latest) FROM c"), 1 + 3);
 }
 
 /* The second part brings the time back from a jump that came after the first. */
