@@ -52,7 +52,6 @@ WRITES = [
     write("INSERT INTO log DEFAULT VALUES"),
     write(NUMBERS % 300 + "INSERT INTO log SELECT i / 7.0 FROM n"),
     write("DELETE FROM log WHERE rowid > ?", 12),
-    write("INSERT INTO log VALUES(last_insert_rowid() || ' ' || changes())"),
     write("INSERT INTO log VALUES(?), ('random()'), (date('2024-01-31', '+1 month')), (1.0 / 3 || ''), (x'00ff')", -0.0),
     write("INSERT INTO log VALUES(typeof(random())), (length(randomblob(9))), (random() = random()), (length(CURRENT_TIMESTAMP)), (date('now') > '2020')"),
     read("INSERT INTO people(name) VALUES(?), (?) RETURNING *", "one", "two"),
@@ -91,6 +90,7 @@ LARGE = [read(NUMBERS % 3000 + "SELECT i, printf('%040d', i) FROM n"), write("IN
 ON_A_CONNECTION = [
     *map(write, ["PRAGMA foreign_keys = ON", "INSERT INTO pets(owner) VALUES(99)", "BEGIN", "DELETE FROM pets", "ROLLBACK", "BEGIN IMMEDIATE"]),
     write("INSERT INTO log VALUES(?), (?), (?), (?), (?)", None, 2**62, 0.1, "é", b"\0\1"),
+    write("INSERT INTO log VALUES(last_insert_rowid() || ' ' || changes())"),
     *map(write, ["SAVEPOINT s", "DELETE FROM log", "ROLLBACK TO s", "UPDATE people SET name = NULL", "DELETE FROM people WHERE id = 3"]),
     read("SELECT count(*), last_insert_rowid(), changes() FROM pets"),
     *map(write, ["COMMIT", "CREATE TEMP TABLE scratch AS SELECT 1 AS v", "INSERT INTO log SELECT v FROM scratch", "DROP TABLE scratch"]),

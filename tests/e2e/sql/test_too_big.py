@@ -72,11 +72,11 @@ def test_a_client_is_told_of_a_rollback_and_nothing_after_it_commits_alone(db):
     results = db.execute("BEGIN", AFTER, update, AFTER, "COMMIT", errors=True)
     assert len(results) == 3 and results[2]["error"].startswith("string or blob too big") and ROLLED_BACK in results[2]["error"]
     for begin in "BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT s":
-        for opening in [begin, AFTER], []:
+        for earlier, together in ([begin, AFTER], []), ([], [begin, AFTER]):
             connection = Connection(db)
-            for sql in opening:
+            for sql in earlier:
                 connection.run(sql)
-            assert ROLLED_BACK in connection.error(*[] if opening else [begin, AFTER], update)
+            assert ROLLED_BACK in connection.error(*together, update)
             assert not connection.info["autocommit"] and "was aborted" in connection.error(AFTER)
             connection.run("ROLLBACK")
     assert "SQLITE" in str(Stream(db)("BEGIN", AFTER, update, AFTER, "COMMIT", CLOSE))
