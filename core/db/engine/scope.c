@@ -82,6 +82,8 @@ enum scope_verdict scope_judge(struct db_conn *c, const struct db_request *req,
 
     if (value == overlay_cluster_value(c, which) || scope_goes_on(req, in, tail, name))
         return SCOPE_KEEPS;
+    /* Migration tools send it before a rebuild, which works without it [sql#drop-table]. */
+    if (which == CONN_FOREIGN_KEYS && !value) return SCOPE_KEEPS;
     if (c->writer && value == (which == CONN_AUTOMATIC_INDEX)) return SCOPE_RESETS;
     const char *remedy =
         which == CONN_FOREIGN_KEYS

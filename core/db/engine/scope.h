@@ -21,7 +21,7 @@ enum conn_setting scope_find(const struct db_conn *c);
 void scope_apply(struct db_conn *c, uint64_t settings);
 
 enum scope_verdict {
-    SCOPE_KEEPS, /* a statement follows, or the PRAGMA repeats the cluster's value */
+    SCOPE_KEEPS, /* a statement follows, or the PRAGMA is harmless */
     SCOPE_RESETS, /* a write ends by setting SQLite's default, which replaces the cluster's value */
     SCOPE_IN_VAIN, /* text has the error */
 };

@@ -87,6 +87,7 @@ def test_foreign_keys_and_case_sensitive_like_need_a_write_to_reach_the_cluster(
         assert errors(db, "/db/query", f"PRAGMA {name}=OFF") == [""]
         db.execute(f"PRAGMA {name}=ON")
         assert errors(db, "/db/query", f"PRAGMA {name}=ON") == [""]
+    assert errors(db, "/db/query", "PRAGMA foreign_keys=OFF") == [""]
     assert db.query("SELECT foreign_keys, 'a' LIKE 'A' FROM pragma_foreign_keys") == [[1, 0]]
 
 
