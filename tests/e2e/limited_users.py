@@ -98,6 +98,7 @@ ROUTES = {
     "connection": User.on_connection,
     "immediate": lambda u, sql: u.on_connection("BEGIN IMMEDIATE", sql, "COMMIT"),
     "locking": lambda u, sql: u.on_connection("BEGIN LOCKING", sql, "COMMIT"),
+    "read committed": lambda u, sql: u.on_connection("BEGIN ISOLATION LEVEL READ COMMITTED", sql, "COMMIT"),
     "libsql": User.libsql,
     "libsql batch": lambda u, sql: u.libsql(hrana.transaction(sql)),
     "libsql sequence": lambda u, sql: u.libsql(hrana.sequence(sql)),

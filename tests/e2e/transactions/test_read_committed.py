@@ -58,6 +58,8 @@ def test_a_write_sees_a_commit_without_locks(db):
     late = begin(db, add(1))
     Tx(db).run("BEGIN", "INSERT INTO t(id, v) VALUES(5, 50)", "COMMIT")
     assert late.run("INSERT INTO child(t) VALUES(5)", add(5) + " RETURNING v") == [[51]]
+    Tx(db).run("BEGIN", "INSERT INTO tree_copy(v) VALUES(1)", "COMMIT")
+    assert late.run("DELETE FROM tree_copy", "SELECT changes()") == [[1]]
     late.run("COMMIT")
 
 
