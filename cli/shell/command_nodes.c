@@ -270,3 +270,12 @@ void command_stepdown(struct session *s, const char *arg)
 {
     nodes_send_id(s, "POST", "leader?wait=true", arg);
 }
+
+void command_web(struct session *s, const char *arg)
+{
+    if (*arg)
+        session_fail(s, ".web takes no arguments");
+    else
+        printf("%s://%s%sconsole/\n", client_scheme(s->client), client_host(s->client),
+               client_prefix(s->client));
+}

@@ -376,9 +376,37 @@ paths:
                 contentMediaType: application/json
                 contentSchema: {$ref: '#/components/schemas/SqlResponse'}
         '301': {$ref: '#/components/responses/Redirect'}
-        '400': {$ref: '#/components/responses/Invalid'}
+        '400':
+          description: A SqlResponse with the error of a SQL text, or a line about an invalid parameter or body.
+          content:
+            text/plain: {}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '413': {$ref: '#/components/responses/TooLarge'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/Failed'}
+  /db/optimize:
+    parameters:
+    - {$ref: '#/components/parameters/limit'}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    post:
+      operationId: optimize
+      summary: Update the planner statistics
+      x-permissions: [optimize]
+      responses:
+        '200':
+          description: The number of analyzed tables.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [tables_optimized]
+                properties:
+                  tables_optimized: {type: integer}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/Invalid'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {$ref: '#/components/responses/Unavailable'}
         default: {$ref: '#/components/responses/Failed'}
   /boot:
@@ -446,7 +474,7 @@ paths:
               schema: {$ref: '#/components/schemas/Node'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {$ref: '#/components/responses/Unavailable'}
-        default: {$ref: '#/components/responses/Failed'}
+        default: {$ref: '#/components/responses/MembershipFailed'}
     post:
       operationId: stepDown
       summary: Transfer leadership
@@ -464,13 +492,10 @@ paths:
         '301': {$ref: '#/components/responses/Redirect'}
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
-        '404':
-          description: No member has that ID.
-          content:
-            text/plain: {}
-        '500': {$ref: '#/components/responses/Failed'}
+        '404': {$ref: '#/components/responses/NoSuchMember'}
+        '500': {$ref: '#/components/responses/MembershipFailed'}
         '503': {$ref: '#/components/responses/Unavailable'}
-        default: {$ref: '#/components/responses/Failed'}
+        default: {$ref: '#/components/responses/MembershipFailed'}
   /remove:
     parameters:
     - {$ref: '#/components/parameters/timeout'}
@@ -487,7 +512,7 @@ paths:
         '400': {$ref: '#/components/responses/Invalid'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '503': {$ref: '#/components/responses/Unavailable'}
-        default: {$ref: '#/components/responses/Failed'}
+        default: {$ref: '#/components/responses/MembershipFailed'}
   /promote:
     parameters:
     - {$ref: '#/components/parameters/timeout'}
@@ -505,7 +530,7 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NoSuchMember'}
         '503': {$ref: '#/components/responses/Unavailable'}
-        default: {$ref: '#/components/responses/Failed'}
+        default: {$ref: '#/components/responses/MembershipFailed'}
   /demote:
     parameters:
     - {$ref: '#/components/parameters/timeout'}
@@ -523,7 +548,7 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NoSuchMember'}
         '503': {$ref: '#/components/responses/Unavailable'}
-        default: {$ref: '#/components/responses/Failed'}
+        default: {$ref: '#/components/responses/MembershipFailed'}
   /join:
     post:
       operationId: join
@@ -598,10 +623,7 @@ paths:
       in: query
       description: The counter to sort by, in descending order.
       schema: {type: string, default: total_time, enum: [total_time, max_time, wait_time, calls, rows, full_scan_steps, conflicts, errors]}
-    - name: limit
-      in: query
-      description: The maximum number of statements.
-      schema: {type: integer, minimum: 1, default: 100}
+    - {$ref: '#/components/parameters/limit'}
     - {$ref: '#/components/parameters/pretty'}
     get:
       operationId: statementStats
@@ -692,7 +714,7 @@ paths:
   /debug/pprof/:
     get:
       operationId: profile
-      summary: Show threads and memory
+      summary: Show threads, memory and the command line (with -http-pprof)
       x-permissions: [status]
       responses:
         '200':
@@ -763,7 +785,7 @@ components:
     errors:
       name: errors
       in: query
-      description: With v2, add SQLite's result codes to failed statements. With v1, omit them.
+      description: With v1, omit error_v2 from failed statements. With v2, add it even under -http-error-v2=false.
       schema:
         type: string
         enum: [v1, v2]
@@ -801,6 +823,11 @@ components:
       schema:
         type: string
         enum: [none, weak, linearizable, strong, auto]
+    limit:
+      name: limit
+      in: query
+      description: The maximum number of statements (from 1; 100 by default), or the analysis limit (1000 by default).
+      schema: {type: integer, minimum: 0}
     linearizable_timeout:
       name: linearizable_timeout
       in: query
@@ -1009,6 +1036,14 @@ components:
               directory: {type: string}
               key: {type: string}
   responses:
+    MembershipFailed:
+      description: The operation failed.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              error: {type: string}
     NoSuchMember:
       description: No member has that ID.
       content:
@@ -1137,7 +1172,7 @@ components:
           items: {$ref: '#/components/schemas/NamedValues'}
         error: {type: string}
         error_v2:
-          description: Only with errors=v2 or -http-error-v2.
+          description: Absent with errors=v1.
           type: object
           required: [message]
           properties:

@@ -167,6 +167,7 @@ static enum err config_take_file(struct cdc_config *c, const char *path,
     if (!e) e = config_take_duration(&c->pause_ns, d, "transmit_min_backoff", why);
     if (!e) e = config_take_duration(&c->pause_max_ns, d, "transmit_max_backoff", why);
     c->form.blob_array = c->form.exact;
+    c->form.names_infinity = true;
     return e ? e : config_take_policy(c, d, why);
 }
 

@@ -81,7 +81,8 @@ function upload(file, kind) {
     };
     x.onload = () => {
       if (x.status === 401 || x.status === 403) { reject(new NotAllowed('db/load', x.getResponseHeader('X-Rqlite-Login'))); return; }
-      if (x.status !== 200) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
+      const hasResults = x.status === 200 || (x.status === 400 && x.responseText.startsWith('{'));
+      if (!hasResults) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
       const a = parseExact(x.responseText), error = a.error || a.results?.find(r => r.error)?.error;
       const stays = kind === 'sql' && !a.error ? '. What ran before this stays, unless it was in a transaction that the text had not yet committed.' : '';
       if (error) reject(new Error(error + stays)); else resolve(a);

@@ -22,7 +22,7 @@ struct exchange;
 struct gateway;
 
 enum {
-    OBSERVE_ENDPOINTS = 56,
+    OBSERVE_ENDPOINTS = 64,
     OBSERVE_CLASSES = 6, /* status / 100; 0: the client left before the answer */
     OBSERVE_METHODS = HTTP_OTHER + 1,
     OBSERVE_CLIENT_MAX = 64,

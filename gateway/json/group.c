@@ -31,7 +31,9 @@ static void group_put_value(struct json *j, const Rqlite__Value *v,
     switch (v->kind_case) {
     case RQLITE__VALUE__KIND_INTEGER: json_put_int(j->out, v->integer); break;
     case RQLITE__VALUE__KIND_REAL:
-        if (form->exact || !json_put_real(j->out, v->real))
+        if (form->names_infinity && !form->exact)
+            json_put_real_or_name(j->out, v->real);
+        else if (form->exact || !json_put_real(j->out, v->real))
             json_put_exact_real(j->out, v->real);
         break;
     case RQLITE__VALUE__KIND_TEXT:

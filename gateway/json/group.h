@@ -14,6 +14,7 @@
 
 struct group_form {
     bool exact, blob_array; /* as in [http-api#values] */
+    bool names_infinity;    /* unless exact: "Infinity", as rqlite's CDC has it */
     bool ids_only;          /* no before and after */
 };
 

@@ -10,8 +10,6 @@
  * With on_piece, and where its caller's pace allows (core/db/engine/sink.h), the body leaves in
  * pieces as it grows; then nothing that has left can be taken back.  An error that comes
  * later stands behind the rows that there were.
- *
- * Where all is kept, statements may have written: no value of theirs makes an answer fail.
  */
 #ifndef GATEWAY_JSON_JSON_SINK_H
 #define GATEWAY_JSON_JSON_SINK_H
@@ -54,9 +52,9 @@ struct json_sink {
     struct buf error;       /* owned; the text of request_failed() */
     struct buf warning;     /* owned; that of warned() */
     uint64_t conn_settings; /* of settings(); 0 = unchanged */
+    bool statement_failed;
     bool request_failed;
-    bool undone;  /* with all that the request did: its results don't count */
-    int infinite; /* 1, -1: such a value came in a read, which fails the answer */
+    bool undone; /* with all that the request did: its results don't count */
 
     /* The result that is being written. */
     struct arena arena; /* its columns */
@@ -69,7 +67,6 @@ struct json_sink {
     bool start_empty;
     bool open;      /* columns() came, its end not yet */
     bool first_row; /* no row came yet, so types are not written */
-    int infinite_here;
 };
 
 enum { JSON_SINK_PIECE = 64 * 1024 };
@@ -96,7 +93,7 @@ struct json_envelope {
 };
 
 /* Finish the body, or what of it has not left.  An error is one for the whole answer:
- * ERR_UNSUPPORTED "unsupported value: +Inf", ERR_NOMEM, ERR_TOO_BIG.  If some has left it
+ * ERR_NOMEM, ERR_TOO_BIG.  If some has left it
  * is told behind that, and what is returned is why not even this can be: ERR_CANCELLED (a
  * result ended without a word), ERR_NOMEM. */
 MUST_USE enum err json_sink_finish(struct json_sink *s, const struct json_envelope *e,

@@ -218,6 +218,12 @@ bool json_put_real(struct buf *out, double v)
     return n > 0;
 }
 
+void json_put_real_or_name(struct buf *out, double v)
+{
+    if (!json_put_real(out, v))
+        buf_append_str(out, v > 0 ? "\"Infinity\"" : "\"-Infinity\"");
+}
+
 /* The short form leaves the point out.  Infinity is a number too large for a double, as
  * in the dumps of the sqlite3 shell. */
 void json_put_exact_real(struct buf *out, double v)

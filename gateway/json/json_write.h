@@ -42,6 +42,8 @@ void json_put_cstring(struct buf *out, const char *text);
 void json_put_int(struct buf *out, int64_t v);
 void json_put_uint(struct buf *out, uint64_t v);
 bool json_put_real(struct buf *out, double v); /* false: infinite, nothing was written */
+/* As rqlite: an infinite value is the string "Infinity" or "-Infinity". */
+void json_put_real_or_name(struct buf *out, double v);
 void json_put_exact_real(struct buf *out, double v); /* never like an integer */
 void json_put_seconds(struct buf *out, uint64_t ns);
 void json_put_bool(struct buf *out, bool v);

@@ -57,4 +57,8 @@ static inline struct param_text params_text(const struct params *p, enum param w
     return params_has(p, which) ? p->text[which] : (struct param_text){"", 0};
 }
 
+/* *v keeps its value if the parameter is absent. ERR_INVALID. */
+MUST_USE enum err params_integer(const struct params *p, enum param which, int64_t *v,
+                                 struct why *why);
+
 #endif

@@ -27,17 +27,6 @@ static bool debug_begin(struct vars *v, const char *name)
     return true;
 }
 
-static void debug_write_cmdline(struct vars *v, const struct gateway *g)
-{
-    if (!debug_begin(v, "cmdline")) return;
-    buf_append_u8(&v->body, '[');
-    for (const char *const *arg = g->options.argv; arg && *arg; arg++) {
-        if (arg != g->options.argv) buf_append_u8(&v->body, ',');
-        json_put_cstring(&v->body, *arg);
-    }
-    buf_append_u8(&v->body, ']');
-}
-
 static void debug_write_memstats(struct vars *v)
 {
     struct mallinfo2 m;
@@ -77,7 +66,7 @@ void api_vars(struct http_exchange *x, const struct params *p)
 {
     const struct gateway *g = x->thread->gateway;
     struct vars v = {.first = true};
-    bool cmdline = false, memstats = false;
+    bool memstats = false;
     const char *name = "";
 
     if (params_has(p, PARAM_key)) v.only = params_text(p, PARAM_key).s;
@@ -85,10 +74,6 @@ void api_vars(struct http_exchange *x, const struct params *p)
     buf_append_str(&v.body, "{\n");
     for (int i = 0; i < METRIC_COUNT;) {
         name = metrics_map_name((enum metric)i);
-        if (!cmdline && strcmp(name, "cmdline") > 0) {
-            debug_write_cmdline(&v, g);
-            cmdline = true;
-        }
         if (!memstats && strcmp(name, "memstats") > 0) {
             debug_write_memstats(&v);
             memstats = true;

@@ -40,6 +40,22 @@ void errors_respond_served(struct http_exchange *x, int status, const char *text
     errors_respond_line(x, &r, text);
 }
 
+static void errors_respond_json(struct http_exchange *x, const struct params *p,
+                                int status, const char *text)
+{
+    const struct http_response r = {.status = status, .content_type = API_JSON};
+    struct buf body = {};
+    struct json j;
+
+    json_init(&j, &body, params_has(p, PARAM_pretty));
+    json_open(&j, '{');
+    json_key(&j, "error");
+    json_put_cstring(&body, text);
+    json_close(&j, '}');
+    http_respond(x, &r, &body);
+    buf_fini(&body);
+}
+
 /* 301 to the same path and query on the leader. */
 static void errors_redirect(struct http_exchange *x, const struct api_endpoint *endpoint,
                             const struct request *c)
@@ -103,8 +119,8 @@ static int errors_status_in_transaction(enum err code)
  * error: all but what the HTTP status says better. */
 static bool errors_is_top_level(enum err code, enum api_family family)
 {
-    return family == API_DATA && code != ERR_NO_LEADER && code != ERR_NOT_READY &&
-           code != ERR_UNAUTHORIZED && code != ERR_CONFLICT;
+    return (family == API_DATA || family == API_SCRIPT) && code != ERR_NO_LEADER &&
+           code != ERR_NOT_READY && code != ERR_UNAUTHORIZED && code != ERR_CONFLICT;
 }
 
 struct failure errors_classify(enum err code, bool unknown, const struct json_sink *sink)
@@ -137,9 +153,12 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
     char text[sizeof c->why.text + 64];
 
     /* Without an ID, that code means that no voter can take over. */
-    if (c->kind == REQUEST_STEP_DOWN && code == ERR_NOT_FOUND &&
-        ((const struct request_step_down *)c)->id)
+    if (code == ERR_NOT_FOUND &&
+        (c->kind == REQUEST_ASSIGN_ROLE ||
+         (c->kind == REQUEST_STEP_DOWN && ((const struct request_step_down *)c)->id))) {
         status = 404;
+        cause = "node not found in cluster";
+    }
     if (c->kind == REQUEST_SNAPSHOT && code == ERR_NO_SPACE) status = 507;
     if (c->redirect && code == ERR_NOT_LEADER && c->leader_url[0]) {
         errors_redirect(x, endpoint, c);
@@ -158,14 +177,16 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
         return;
     }
     if (code == ERR_BUSY &&
-        (endpoint->family == API_DATA || endpoint->family == API_FILE)) {
+        (endpoint->family == API_DATA || endpoint->family == API_SCRIPT ||
+         endpoint->family == API_FILE)) {
         http_respond_busy(x, cause); /* it was not begun */
         return;
     }
     if (errors_is_top_level(code, endpoint->family)) {
         bool unknown = c->kind != REQUEST_QUERY && outcome_is_unknown(code);
 
-        api_respond_top_level(x, p, status == 503 ? 503 : 200, endpoint->type, cause,
+        if (status != 503) status = endpoint->family == API_SCRIPT ? 400 : 200;
+        api_respond_top_level(x, p, status, endpoint->type, cause,
                               errors_classify(code, unknown, NULL).name);
         return;
     }
@@ -177,12 +198,13 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
             snprintf(text, sizeof text, "leader not found");
     } else if (code == ERR_UNAUTHORIZED && endpoint->family != API_JOIN) {
         snprintf(text, sizeof text, "remote %s not authorized", endpoint->remote);
-    } else if (endpoint->family == API_STEP_DOWN) {
-        snprintf(text, sizeof text, "stepdown: %s", cause);
     } else if (endpoint->family == API_NODES) {
         snprintf(text, sizeof text, "store nodes: %s", cause);
     } else {
         snprintf(text, sizeof text, "%s", cause);
     }
-    http_respond_text(x, status, text);
+    if (endpoint->family == API_MEMBERS)
+        errors_respond_json(x, p, status, text);
+    else
+        http_respond_text(x, status, text);
 }

@@ -12,11 +12,12 @@
 
 /* What kind of endpoint it is decides about statuses that are not the same everywhere. */
 enum api_family {
-    API_DATA, /* failures on the way are top-level errors */
-    API_FILE, /* load and boot a file, backup: the client's file may be invalid */
+    API_DATA,   /* failures on the way are top-level errors */
+    API_SCRIPT, /* the same for a load of SQL text, but never with status 200 */
+    API_FILE,   /* load and boot a file, backup: the client's file may be invalid */
     API_BOOT,
     API_NODES,
-    API_STEP_DOWN,
+    API_MEMBERS, /* failures are {"error":"..."} */
     API_JOIN,
     API_OTHER
 };

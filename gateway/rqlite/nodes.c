@@ -6,8 +6,7 @@
 #include "gateway/rqlite/api.h"
 
 static const struct api_endpoint nodes_endpoint = {API_NODES, "nodes", API_JSON};
-static const struct api_endpoint step_down_endpoint = {API_STEP_DOWN, "stepdown",
-                                                       API_JSON};
+static const struct api_endpoint leader_endpoint = {API_MEMBERS, "stepdown", API_JSON};
 
 static void nodes_write_text(struct json *j, const char *key, const char *text)
 {
@@ -165,7 +164,7 @@ void api_leader(struct http_exchange *x, const struct params *p)
     const char *id;
 
     if (x->request.method == HTTP_GET) {
-        a = api_call_new(x, p, &nodes_endpoint, nodes_answer_leader);
+        a = api_call_new(x, p, &leader_endpoint, nodes_answer_leader);
         if (!a) return;
         a->c.nodes.arena = &x->arena;
         a->c.nodes.nonvoters = a->c.nodes.leader_only = true;
@@ -173,7 +172,7 @@ void api_leader(struct http_exchange *x, const struct params *p)
         return;
     }
     if (!nodes_read_id(x, &id)) return;
-    a = api_call_new(x, p, &step_down_endpoint, nodes_answer_step_down);
+    a = api_call_new(x, p, &leader_endpoint, nodes_answer_step_down);
     if (!a) return;
     a->c.step_down.id = id;
     a->c.step_down.wait = params_has(p, PARAM_wait);

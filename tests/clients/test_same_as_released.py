@@ -96,8 +96,44 @@ def test_programs_of_the_previous_release_keep_their_results_and_rows(first_brea
         pytest.fail(report(found), pytrace=False)
 
 
-# Intended differences from the latest release in the fixed programs: a pattern of the label, the new result, and the reason.
-CORRECTED_RESULTS = [(r"^/status\.http\.(idempotency_keys|nofk)$", "(missing)", "all nodes of a cluster have these features")]
+def without_additions(old, new):
+    """The new JSON as the release had it: without error_v2, and with the release's counters where it has none."""
+    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        return list(map(without_additions, old, new))
+    if not isinstance(old, dict) or not isinstance(new, dict):
+        return new
+    counters = {} if COUNTERS & new.keys() else {key: old[key] for key in old if key in COUNTERS}
+    kept = {key: without_additions(old.get(key), value) for key, value in new.items() if key != "error_v2"}
+    return counters | kept | ({"error_v2": old["error_v2"]} if "error_v2" in old and "error_v2" in new else {})
+
+
+def is_as_in_rqlite_v10_11(old, new):
+    def parse(text):
+        """The JSON object with the text around it."""
+        start, end = text.index("{"), text.rindex("}") + 1
+        body = re.sub(r'(": ?)#', r"\g<1>0", text[start:end]).replace("\\x", "x")
+        return [text[:start], json.loads(body, parse_float=lambda digits: f"real {digits}"), text[end:]]
+
+    try:
+        before, after = parse(old), parse(new)
+    except ValueError:
+        return False
+    return before != after and json.dumps(before) == json.dumps(without_additions(before, after))
+
+
+COUNTERS = {"last_insert_id", "rows_affected"}
+# Intended differences from the latest release in the fixed programs: a pattern of the label, the new result or a test of the old and the
+# new one, and the reason.
+CORRECTED_RESULTS = [
+    (r"^/status\.http\.(idempotency_keys|nofk)$", "(missing)", "all nodes of a cluster have these features"),
+    (r"", is_as_in_rqlite_v10_11, "a failed statement has error_v2, and one that changes no row has no counters"),
+    (r"""SELECT 9e999"\]' .*: (status|Content-Type|X-Content-Type-Options)$""", lambda _, new: new in ("200", "application/json; charset=utf-8", "(missing)"),
+     "an infinite value fails no read"),
+    (r"SELECT 9e999", '{"results":[{"columns":["9e999"],"types":["real"],"values":[["Infinity"]]}]}', "the same"),
+    (r"^/db/load.* '(INSERT INTO log.*)?': status$", "400", "a load that fails or is empty gets 400"),
+    (r"^/db/load ''(: X-Rqlite-Served-By)?$", lambda _, new: new == "(missing)" or new.startswith("the body is empty"), "the same"),
+    (r"^/debug/vars\.cmdline", "(missing)", "flags can hold secrets"),
+]
 ORDINARY_CLIENTS = {
     **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
     **{f"c-{api}": partial(ordinary_clients.c, api) for api in ("connection", "calls")},
@@ -138,7 +174,7 @@ def assert_same(released, candidate, setup="this server"):
         new = candidate.get((label, occurrence), "(missing)")
         if new in (old, reworded(old)):
             continue
-        if not any(re.search(pattern, label) and new == result for pattern, result, _ in CORRECTED_RESULTS):
+        if not any(re.search(pattern, label) and (result(old, new) if callable(result) else new == result) for pattern, result, _ in CORRECTED_RESULTS):
             start = max(0, len(os.path.commonprefix([old, new])) - 80)
             differences.append(f"{label} (#{occurrence})\n  release:   {old[start:start + 240]!r}\n  candidate: {new[start:start + 240]!r}")
     if differences:

@@ -199,15 +199,19 @@ class Answer:
     def json(self):
         return json.loads(self.body)
 
+    def results_of(self, status):
+        """Without error_v2, which repeats each error and has tests of its own."""
+        assert self.status == status, (self.status, self.body[:500])
+        return [{key: value for key, value in result.items() if key != "error_v2"} for result in self.json["results"]]
+
     @property
     def results(self):
-        assert self.status == 200, (self.status, self.body[:500])
-        return self.json["results"]
+        return self.results_of(200)
 
     @property
     def outcome(self):
         """The results; None if there are none, as while nobody leads."""
-        return self.json.get("results") if self.status == 200 and "error" not in self.json else None
+        return self.results if self.status == 200 and "error" not in self.json and "results" in self.json else None
 
     def __repr__(self):
         return "<%d %r>" % (self.status, self.body[:300])

@@ -84,6 +84,7 @@ static void run(sqlite3 *db, const char *sql)
 {
     bool reads = true, rows = false;
     int rc = SQLITE_OK;
+    const sqlite3_int64 total = sqlite3_total_changes64(db);
 
     do {
         sqlite3_stmt *s = NULL;
@@ -113,6 +114,8 @@ static void run(sqlite3 *db, const char *sql)
         printf("}\n");
     } else if (rows) {
         printf("}\n");
+    } else if (sqlite3_total_changes64(db) == total) {
+        printf("{\"id\":0,\"n\":0}\n");
     } else {
         printf("{\"id\":%lld,\"n\":%lld}\n", sqlite3_last_insert_rowid(db),
                sqlite3_changes64(db));

@@ -53,8 +53,8 @@ def same(want, got):
         return isinstance(got, list) and len(want) == len(got) and all(map(same, want, got))
     if isinstance(want, str) and isinstance(got, str):  # what is no UTF-8 is marked once or more
         return re.sub("\ufffd+", "\ufffd", want) == re.sub("\ufffd+", "\ufffd", got)
-    if isinstance(want, float) and math.isinf(want) and got is None:  # JSON has no word for it
-        return True
+    if isinstance(want, float) and math.isinf(want):  # JSON has no number for it
+        return got == ("Infinity" if want > 0 else "-Infinity")
     if isinstance(want, float) and isinstance(got, int):
         return want == float(got)
     return want == got and isinstance(want, bool) == isinstance(got, bool)

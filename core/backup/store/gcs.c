@@ -415,6 +415,9 @@ static enum err gcs_put(struct store *store, const struct store_put *p, struct w
                     wanted ? bucket_text(&c, "&ifGenerationMatch=%s",
                                          bucket_escaped(&c, wanted, NULL))
                            : "");
+    if (*store->o->sse_key_id)
+        c.q.url = bucket_text(&c, "%s&kmsKeyName=%s", c.q.url,
+                              bucket_escaped(&c, store->o->sse_key_id, NULL));
     e = gcs_describe(g, &c, p, &json, why);
     if (!e) e = (large ? gcs_put_parts : gcs_put_at_once)(g, &c, p, json, why);
     bucket_call_fini(&c);

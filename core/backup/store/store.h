@@ -40,7 +40,8 @@ struct store_options { /* "sub" of a configuration file; no text is NULL */
     bool force_path_style;
     const char *ca_file;          /* S3, GCS: whom to trust instead of the system's */
     uint64_t part_bytes;          /* S3: larger objects go in parts; 0 = 16 MiB */
-    const char *sse, *sse_key_id; /* S3: server-side encryption; "" = the bucket's */
+    const char *sse;              /* S3: server-side encryption; "" = the bucket's */
+    const char *sse_key_id;       /* S3, GCS: its KMS key; "" = the default */
     const char *credentials_path; /* GCS */
     const char *dir;              /* a directory */
     bool no_read_back;            /* its keys may only write */

@@ -110,6 +110,8 @@ static void authorizer_note_optimize(struct db_conn *c, const char *value)
 
     c->seen.optimize = (mask & 3) == 2;
     c->seen.samples = mask > 0 && (mask & FIGURES_OPTIMIZE_SAMPLES);
+    c->seen.on_demand =
+        c->seen.optimize && mask > 0 && (mask & FIGURES_OPTIMIZE_ON_DEMAND);
 }
 
 static int authorizer_authorize_pragma(struct db_conn *c, const char *name,

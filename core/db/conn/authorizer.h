@@ -38,6 +38,7 @@ bool authorizer_refuses_vacuum(struct db_conn *c);
 struct db_seen {
     bool schema, session, vtab, vtab_write;
     bool begin, end, savepoint, optimize, samples, all_tables, select, alter;
+    bool on_demand;       /* optimize, with FIGURES_OPTIMIZE_ON_DEMAND */
     bool table;           /* makes one in main: conn->new_table */
     bool table_is_new;    /* and there is none of that name */
     bool virtual;         /* makes a virtual one there; the same */

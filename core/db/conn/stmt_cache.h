@@ -42,6 +42,7 @@ enum db_prep_flag {
     PREP_LOCAL = 1 << 21,       /* a node-local read (local.h) */
     PREP_LOCAL_DATA = 1 << 22,  /* one that may also read replicated tables */
     PREP_SAMPLES = 1 << 23,     /* PRAGMA optimize with FIGURES_OPTIMIZE_SAMPLES */
+    PREP_ON_DEMAND = 1 << 28,   /* or with FIGURES_OPTIMIZE_ON_DEMAND */
     PREP_LOCAL_ANY_TABLE = 1 << 24 /* a node-local read of tables that it does not name */
 };
 

@@ -54,6 +54,7 @@ struct run {
     size_t calls, heard; /* of the sink; the first so many it has had before */
     uint64_t started_ns; /* the running string; 0: nobody asks */
     bool failed;         /* some statement did */
+    bool changed_rows;   /* the running string has */
     bool defer_fk;       /* the PRAGMA was used: it ends with the request */
     bool session;        /* so do temporary objects, and what was attached */
     bool defers;         /* that PRAGMA is on, as the request's own statements left it */
@@ -88,6 +89,7 @@ struct run {
     uint64_t scoped;            /* those that end with the request (scope.h), or 0 */
     bool stateful; /* the client's counters are installed (CONN_HAS_COUNTERS) */
     struct db_counted shared; /* then, those that other entries continue from */
+    int n_analyzed;           /* tables, by the latest PRAGMA optimize */
     bool temp_misfits;        /* see temp_image_misfits() */
     bool queued;              /* the entry holds requests from the write queue */
     bool cancel_unreported;   /* the next error is that of the cancelled statement */

@@ -117,6 +117,9 @@ enum { SINK_LOOK_MS = 200 };
 /* Start of the request_failed() text for a BEGIN without COMMIT. */
 #define DB_LEFT_OPEN "transaction not committed, rolled back"
 
+/* The failed() text for a write in a request that can only read. */
+#define DB_READS_ONLY "attempt to change database via query operation"
+
 /* For the ops of a sink that does not want to know of results. */
 void null_columns(struct row_sink *s, const struct row_column *cols, size_t n);
 bool null_row(struct row_sink *s, const struct db_value *values, size_t n);

@@ -32,6 +32,9 @@
  * That is only done behind a virtual table that the same text has made, and the rows that the
  * text gave that one have to come again: else it was no dump, and is refused.
  *
+ * Since v10.11.2, rqlite gives the virtual table no rows, and has DELETE FROM "f_data" in the place
+ * of each CREATE TABLE. That empties the table at once, and the module checks the result.
+ *
  * A text without BEGIN may fail when only some of these tables are filled.  What is left of
  * the virtual table could then often be neither read nor dropped, so that goes, too.
  *
@@ -90,6 +93,7 @@ struct adopted { /* a virtual table that is owed */
     bool checked;   /* which it was asked at a COMMIT */
     bool rebuilt;   /* it is owed, and the text goes on to have it made anew */
     enum { DUE_NOT, DUE_USE, DUE_RENAME, DUE_ROW } due; /* what was put off for it */
+    int64_t version;      /* of the schema, when the text had created it */
     enum proof_kind kind; /* known from its first DUE_ROW on */
 };
 
@@ -1355,6 +1359,33 @@ static enum adopt_result adopt_look_at_filled(struct adopt *a, struct db_conn *c
     return result;
 }
 
+/* DELETE FROM name, and no more. */
+static bool adopt_is_emptying(const char *sql, const char *end, struct db_token *name)
+{
+    return sql_take(&sql, end, "delete") && sql_take(&sql, end, "from") &&
+           sql_token(&sql, end, name) && adopt_ends(sql, end);
+}
+
+/* False: it is no shadow table of a virtual table of this text, or *rc says what failed. */
+static bool adopt_empty_shadow(struct adopt *a, struct db_conn *c,
+                               const struct db_token *name, int *rc)
+{
+    char *table = sql_token_text(name);
+    struct adopted *t = table ? adopt_owner(a, table) : NULL;
+    int got = SQLITE_OK;
+
+    if (!table || (t && !adopt_add(&a->listed, table, strlen(table)))) {
+        got = weight_lacks(SQLITE_NOMEM);
+    } else if (t) {
+        t->n_listed++;
+        if (adopt_begin_filling(a, c, table, &got)) got = adopt_empty_listed(a, c, t);
+        t->unchecked = true;
+    }
+    free(table);
+    if (got != SQLITE_OK) *rc = got;
+    return t && got == SQLITE_OK;
+}
+
 bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, int *rc)
 {
     const char *at = sql, *end = sql + len;
@@ -1363,6 +1394,7 @@ bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, 
     int got = SQLITE_OK;
     bool begun;
 
+    if (adopt_is_emptying(sql, end, &t)) return adopt_empty_shadow(a, c, &t, rc);
     if (!sql_token(&at, end, &t) || !sql_token_is(&t, "insert") ||
         !adopt_named(&at, end, insert_words, &t) || !adopt_only_values(at, end))
         return false;
@@ -2191,6 +2223,43 @@ static void adopt_note_table(struct adopt *a, struct db_conn *c, const char *sql
         adopt_note_touched(a, c, &sql, end, false);
 }
 
+/* The name of a virtual table of the text may come to mean an older table, whose shadow tables stay
+ * protected: after a rollback to before that schema version, or after a rename to that name. */
+static void adopt_disown(struct adopt *a, int64_t version, const struct db_token *name)
+{
+    for (struct adopted **at = &a->made, *t; (t = *at);) {
+        adopt_count_noted(a, t->name);
+        if (t->version <= version && !(name && adopt_token_equals(name, t->name))) {
+            at = &t->next;
+            continue;
+        }
+        *at = t->next;
+        t->next = NULL;
+        adopt_free_all(t);
+    }
+}
+
+/* After a statement that has succeeded. */
+static void adopt_follow_names(struct adopt *a, struct db_conn *c, const char *sql,
+                               const char *end)
+{
+    static const char ask[] = "PRAGMA main.schema_version";
+    struct db_token name;
+
+    (void)sql_first(&sql, (size_t)(end - sql));
+    if (!a->made->version) {
+        a->made->version = dbconn_int(c, ask);
+    } else if (sql_take(&sql, end, "rollback")) {
+        adopt_disown(a, dbconn_int(c, ask), NULL);
+    } else if (sql_take(&sql, end, "alter") && sql_take(&sql, end, "table") &&
+               sql_token(&sql, end, &name) &&
+               (!sql_take(&sql, end, ".") || sql_token(&sql, end, &name)) &&
+               sql_take(&sql, end, "rename") && sql_take(&sql, end, "to") &&
+               sql_token(&sql, end, &name)) {
+        adopt_disown(a, INT64_MAX, &name);
+    }
+}
+
 void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *end,
                bool ok)
 {
@@ -2201,6 +2270,7 @@ void adopt_ran(struct adopt *a, struct db_conn *c, const char *sql, const char *
     a->creates |= word == WORD_CREATE;
     a->deletes |= word == WORD_DELETE;
     if (!ok) return;
+    if (a->made) adopt_follow_names(a, c, sql, end);
     switch (word) {
     case WORD_INSERT:
     case WORD_REPLACE:

@@ -77,7 +77,7 @@ bool adopt_is_needless(struct adopt *a, struct db_conn *c, const char *sql, size
 /* The statement that was prepared last makes a virtual table.  SQLite's code. */
 int adopt_made(struct adopt *a, const struct db_conn *c);
 /* After an INSERT that could not be prepared: is it a row of a table behind a virtual one?
- * Then it was put there, unless *rc says why not. */
+ * Then it was put there, unless *rc says why not. The same for a DELETE of all its rows. */
 bool adopt_row(struct adopt *a, struct db_conn *c, const char *sql, size_t len, int *rc);
 /* That statement was prepared last, with these flags, and is to run.  True: not yet; it has to
  * go through adopt_next() and be prepared again. */

@@ -11,6 +11,7 @@
 #include "core/base/clock.h"
 #include "core/base/process.h"
 #include "core/base/text.h"
+#include "core/db/sql/steps.h"
 #include "core/db/sql/weight.h"
 #include "core/db/sql/heap_counters.h"
 
@@ -719,7 +720,7 @@ const char *allowance_words(const struct db_allowance *a, char text[DB_ALLOWANCE
     case DB_OVER_NOT: return NULL;
     case DB_OVER_LEFT: return "interrupted";
     case DB_OVER_CANCELLED: return DB_CANCELLED;
-    case DB_OVER_TIMEOUT: return "query timeout";
+    case DB_OVER_TIMEOUT: return DB_QUERY_TIMED_OUT;
     case DB_OVER_LATE:
         text_duration(time, (int64_t)a->all->time_ns);
         snprintf(text, DB_ALLOWANCE_TEXT,

@@ -13,6 +13,9 @@ struct script_says {
 };
 
 struct script_says script_read_says(const char *sql, const char *end);
+/* Whether it starts by deferring foreign keys, and has neither a transaction of its own nor a
+ * statement that needs to run outside one. Cloudflare D1 exports so, as it runs a file atomically. */
+bool script_implies_transaction(const char *sql, const char *end);
 bool script_has_only_pragmas(const char *sql, const char *end);
 
 /* Append the script to out as one transaction, with the same line numbers. Its own

@@ -14,6 +14,8 @@
 
 /* So begins what is said of a statement that ends with the budget, and of each behind it. */
 #define DB_TIMED_OUT "execute timeout"
+/* The error of a read that exceeds its time. */
+#define DB_QUERY_TIMED_OUT "query timeout"
 
 enum { STEP_BLOCK = 1000, STEPS_LONG = 20000000 /* a second's worth */ };
 

@@ -126,7 +126,8 @@ static enum err load_text_apply_options(struct load_text **text,
     enum { SLACK = 4096 };
     struct load_text *from = *text;
     const char *end = from->data + from->len;
-    bool wrap = o->transaction && !script_read_says(from->data, end).transaction;
+    bool wrap = o->transaction ? !script_read_says(from->data, end).transaction
+                               : script_implies_transaction(from->data, end);
     int own = conn_settings_get(o->conn_settings, CONN_FOREIGN_KEYS);
     bool keys = own == CONN_UNSET ? o->cluster_keys : own != 0;
     uint64_t settings = o->conn_settings;

@@ -1,7 +1,6 @@
 """Where ours deliberately answers differently from the reference, every scenario named in
 golden-differs.txt among them: what we mean to answer."""
 import json
-import math
 import os
 import re
 import socket
@@ -63,6 +62,27 @@ def changed_values(node, name, *steps):
 
 def test_execute_several_statements_in_string(node):
     assert list(replay(node, "execute/several_statements_in_string", 3)) == [([{"last_insert_id": 4, "rows_affected": 1}], [{}])]
+
+
+def test_load_sql_text_errors(ready):
+    response = ready.post("/db/load", "INSERT INTO foo(id) VALUES(1); INSERT INTO nosuch VALUES(1); INSERT INTO foo(id) VALUES(2);")
+    assert (response.status, [result["error"] for result in response.json["results"]]) == (400, ["no such table: nosuch"])
+    assert ready.query("SELECT id FROM foo") == [[1]]
+
+
+def test_load_wrong_bodies(ready):
+    for body in "", '["SELECT 1"]', "SQLite format", b"SQLite format 3\0" + bytes(100):
+        assert ready.post("/db/load", body).status == 400, body
+    assert ready.post("/db/load", "-- only a comment\n").status == 200
+    assert ready.query("SELECT name FROM sqlite_schema") == [["foo"]]
+
+
+def test_admin_remove(ready):
+    for body in "", "{", {}, {"name": "1"}, {"id": "1", "other": "2"}:
+        assert ready.ask("DELETE", "/remove", body).status == 400, body
+    assert ready.ask("DELETE", "/remove", {"id": "unknown"}).status == 200
+    response = ready.ask("DELETE", "/remove", {"id": ready.id})
+    assert (response.status, response.headers.get_content_type(), list(response.json)) == (500, "application/json", ["error"])
 
 
 def test_query_multi_statement_string(node):
@@ -287,11 +307,7 @@ def test_content_length_with_chunked_is_refused(ready):
     assert reply.startswith(b"HTTP/1.1 400 ")
 
 
-def test_infinity_has_a_clear_text(ready):
-    answer = ready.post("/db/query", ["SELECT 9e999"])
-    assert (answer.status, answer.text) == (500, "unsupported value: +Inf\n")
-    answer = ready.post("/db/query", ["SELECT -9e999"])
-    assert (answer.status, answer.text) == (500, "unsupported value: -Inf\n")
+def test_infinity_is_a_number_where_values_are_exact(ready):
     answer = ready.post("/db/query?exact", '[["SELECT ?, -9e999", 9e999]]', headers={"Content-Type": "application/json"})
     assert '"values":[[9e999,-9e999]]' in answer.text
 
@@ -302,9 +318,9 @@ def test_no_value_makes_a_write_look_failed(ready):
     insert = "INSERT INTO visits(at, r) VALUES(%d, 9e999) RETURNING at, r" % late
     for path in ("/db/execute", "/db/execute?transaction", "/db/request"):
         answer = ready.post(path, ["INSERT INTO visits(at) VALUES(1)", insert])
-        assert answer.status == 200 and answer.results[1]["values"] == [[late, math.inf]], answer.text
+        assert answer.status == 200 and answer.results[1]["values"] == [[late, "Infinity"]], answer.text
     answer = ready.post("/db/request", ["UPDATE visits SET at=at+1 WHERE at>1 RETURNING at", "SELECT -9e999"])
-    assert [r["values"] for r in answer.results] == [[[late + 1]] * 3, [[-math.inf]]]
+    assert [r["values"] for r in answer.results] == [[[late + 1]] * 3, [["-Infinity"]]]
     assert ready.query("SELECT at FROM visits WHERE id>4") == [["1970-01-01T00:00:01Z"], [late + 1]]
 
 
@@ -440,7 +456,7 @@ def test_auth_all(node, directory):
 def test_admin_leader_stepdown_alone(ready):
     for body, status in ("", 500), ({"id": "nosuch"}, 404), ({"id": ready.id}, 500), ("{bad", 400):
         response = ready.post("/leader?wait", body, headers={"Content-Type": "application/json"})
-        assert (response.status, response.headers["Content-Type"]) == (status, "text/plain; charset=utf-8") and response.text, body
+        assert response.status == status and (response.text if status == 400 else response.json["error"]), body
         ready.execute("INSERT INTO foo(name) VALUES('a')")
     assert ready.one("SELECT count(*) FROM foo") == 4
 
@@ -456,4 +472,4 @@ def test_cluster_stepdown(cluster):
         assert cluster.wait_same("SELECT count(*) FROM foo") == [[count]]
     for node in cluster.nodes:
         response = node.post("/leader?wait", {"id": "nosuch"})
-        assert (response.status, response.text) == (404, "stepdown: node not found in cluster\n")
+        assert (response.status, response.json) == (404, {"error": "node not found in cluster"})

@@ -1,7 +1,6 @@
 """A request is read whole and as it was meant, and a result holds the stored values."""
 import gzip
 import json
-import math
 
 import pytest
 from json_connection import Connection
@@ -44,7 +43,7 @@ def test_results_hold_the_stored_values(node):
             [[222, 173, 190, 239], "2026-01-05T10:00:00Z", True], ["hi", "2026-01-05T10:00:00+01:00", False],
             [[0, 255], "soon", True], [0, "0001-01-01T00:00:00Z", None]]
     assert result(node, "query", "SELECT max(h) FROM v")["types"] == ["text"]
-    assert result(node, "execute", "INSERT INTO v(h) VALUES(9e999) RETURNING h, -h")["values"] == [[math.inf, -math.inf]]
+    assert result(node, "execute", "INSERT INTO v(h) VALUES(9e999) RETURNING h, -h")["values"] == [["Infinity", "-Infinity"]]
 
 
 def test_text_after_the_last_semicolon_keeps_the_result(table):

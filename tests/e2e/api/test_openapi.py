@@ -43,7 +43,7 @@ def test_parameters_are_those_of_the_parameter_table():
 
 
 def test_every_operation_responds_as_described(node):
-    node.start()
+    node.start("-http-pprof")
     called = set()
 
     def call(method, target, body=None, status=200, headers=None):
@@ -85,6 +85,7 @@ def test_every_operation_responds_as_described(node):
     call("POST", "/db/sql", ["SELECT 1", "invalid"])
     call("POST", "/snapshot")
     call("POST", "/reap")
+    call("POST", "/db/optimize?limit=10")
     call("GET", "/db/statements?sort=calls&limit=5")
     call("DELETE", "/db/statements", status=204)
     for target in ("/db/sql?q=SELECT+1", "/db/changes?ddl", "/db/watch?q=SELECT+1", "/db/backup?fmt=sql",
@@ -94,6 +95,7 @@ def test_every_operation_responds_as_described(node):
     call("GET", "/db/changes?since=999999", status=409)
     backup = call("GET", "/db/backup").body
     call("POST", "/db/load", "DELETE FROM t;")
+    call("POST", "/db/load", "DELETE FROM missing;", 400)
     call("POST", "/db/load", backup)
     call("POST", "/boot", backup)
     call("POST", "/leader", {"id": "unknown"}, 404)

@@ -136,8 +136,6 @@ def test_an_error_before_the_first_bytes_is_told_as_ever(node):
     node.start()
     result = node.post("/db/query", [failing(1), "SELECT 1"]).results  # a late second row would start the stream
     assert result == [{"error": "integer overflow"}, {"columns": ["1"], "types": ["integer"], "values": [[1]]}]
-    infinite = node.get(path("SELECT 9e999"))
-    assert (infinite.status, infinite.text) == (500, "unsupported value: +Inf\n")
 
 
 @pytest.mark.soak
@@ -156,9 +154,6 @@ def test_an_error_after_the_first_bytes_stands_behind_the_rows(cluster, through)
     assert [len(r.get("values", [])) for r in several] in ([n, 1, k] for k in range(11))  # rows that come slowly leave
     assert [r.get("error") for r in several] == ["integer overflow", None, "integer overflow"]
 
-    infinite = node.post("/db/query", [rows(n) + " UNION ALL SELECT 9e999, 'x'", "SELECT 1"]).json
-    assert infinite["error"] == infinite["results"][0]["error"] == "unsupported value: +Inf"
-    assert infinite["results"][0]["values"] == plain and len(infinite["results"]) == 1
     begun = node.post("/db/query", ["BEGIN", rows(n)]).json
     assert "a transaction ends with its request" in begun["error"]
     assert begun["results"][1] == {"columns": ["i", "t"], "types": ["integer", "text"], "values": plain}
@@ -292,7 +287,7 @@ def test_a_leader_that_dies_is_an_error_behind_the_rows(cluster):
     last = b""
     while piece := r.read(1 << 20):
         last = (last + piece)[-1000:]
-    assert re.search(rb'\]\],"error":"([^"]+)"}\],"error":"\1"}$', last), last
+    assert re.search(rb'\]\],"error":"([^"]+)","error_v2":{"message":"\1"}}\],"error":"\1"}$', last), last
     c.close()
     leader.start()
 

@@ -592,6 +592,18 @@ def test_keys_that_may_only_write_need_that_said(s3, config, node, directory):
 
 
 @pytest.mark.exhaustive
+def test_uploads_to_gcs_name_the_customer_managed_key(gcs, config, node):
+    key = "projects/p/locations/eu/keyRings/r/cryptoKeys/k"
+    for wrong, words in (key + "/cryptoKeyVersions/1", "must be projects/"), ("k", "must be projects/"), ("$UNSET", "is empty"):
+        assert '"kms_key_name" ' + words in last_words(node, "-auto-backup", config(gcs, {"kms_key_name": wrong}))
+    fill(node.start("-auto-backup", config(gcs, {"kms_key_name": key})), 1)
+    wait_backed_up(node)
+    uploads = [target for _, target, _ in gcs.seen if "uploadType=" in target]
+    assert uploads and all(target.endswith("&kmsKeyName=" + key.replace("/", "%2F")) for target in uploads)
+    assert "unknown keys" not in node.log()
+
+
+@pytest.mark.exhaustive
 def test_a_token_is_kept_until_it_is_refused(gcs, config, node):
     node.start("-auto-backup", config(gcs))
     fill(node, 1)

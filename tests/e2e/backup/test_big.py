@@ -225,8 +225,8 @@ def test_a_file_that_is_none_changes_nothing(cluster, big, directory):
             status, text = send(node, "/db/load", bad)
             assert status == 400 and text.startswith("invalid SQLite data"), (to, damage[:1], text)
     # nothing at all is a request without statements, and other bytes are taken for SQL
-    assert cluster[1].post("/db/load", b"").results == []
-    assert "error" in cluster[1].post("/db/load", b"\x7fELF no database").results[0]
+    assert cluster[1].post("/db/load", b"").status == 400
+    assert "error" in cluster[1].post("/db/load", b"\x7fELF no database").results_of(400)[0]
     assert cluster.wait_same("SELECT * FROM kept") == [[1]]
     after = cluster.leader().get("/status").json["store"]["raft"]["last_log_index"]
     assert after <= before + 2

@@ -30,7 +30,7 @@ def test_a_failed_transaction_applies_nothing(target):
         (f"{INSERT} nonsense;".encode("utf-16"), "syntax error"),
     ]:
         response = target.post("/db/load?transaction", text)
-        assert response.status == 200 and error in response.text, (text[:80], response)
+        assert response.status == 400 and error in response.text, (text[:80], response)
         assert target.query("SELECT * FROM t") == [] and target.one("PRAGMA user_version") == 0, text[:80]
 
 
@@ -88,5 +88,5 @@ def test_db_timeout_ends_a_load_at_every_replay(target):
     endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) INSERT INTO t SELECT max(i) FROM n;"
     assert "error" not in target.post("/db/load?db_timeout=5s", INSERT).text
     for more in ("", "&transaction"):
-        assert "timeout" in target.post("/db/load?db_timeout=10ms" + more, INSERT + endless).results[0]["error"]
+        assert "timeout" in target.post("/db/load?db_timeout=10ms" + more, INSERT + endless).results_of(400)[0]["error"]
     target.kill().start().wait_rows("SELECT count(*) FROM t", [[2]])

@@ -158,6 +158,13 @@ def test_a_batch_waits_to_be_full(node, directory, endpoint):
     assert [len(json.loads(b)["payload"]) for b in endpoint.bodies] == [3, 3] and status(node)["fifo"]["has_next"]
 
 
+@pytest.mark.parametrize("exact, sent", [(False, b'{"a":"Infinity","b":"-Infinity"}'), (True, b'{"a":9e999,"b":-9e999}')], ids=["default", "exact"])
+def test_an_infinite_value_is_sent_as_rqlite_sends_it(node, directory, endpoint, exact, sent):
+    node.start(*configured(directory, endpoint.url, exact_values=exact)).execute("CREATE TABLE t(a, b)")
+    endpoint.wait_index(write(node, "INSERT INTO t VALUES(9e999, -9e999)"))
+    assert sent in b"".join(endpoint.bodies)
+
+
 def test_tables_are_chosen_and_the_schema_is_sent_if_wanted(node, directory, endpoint):
     node.start(*configured(directory, endpoint.url, table_filter=r"^us(er)?s$|é[\w-.]$", schema_changes=True, exact_values=True))
     for table in "users", "users2", "cafés", "Users_":

@@ -687,7 +687,7 @@ def test_help_lists_the_commands_in_columns(fake):
         lines[7] == ".consistency [none|weak|linearizable|strong]  Show or set read consistency level"
     )
     assert lines == sorted(lines)
-    assert len(lines) == 51
+    assert len(lines) == 52
 
 
 def test_table_commands_use_query(fake):
@@ -787,7 +787,7 @@ def test_orders(fake):
             ("POST", "/snapshot?trailing_logs=0"): (204, ""),
             ("POST", "/snapshot?trailing_logs=5"): (500, "load in progress\n"),
             ("DELETE", "/remove"): (200, ""),
-            ("POST", "/leader?wait=true"): (500, "stepdown: cannot find peer\n"),
+            ("POST", "/leader?wait=true"): (500, '{"error":"cannot find peer"}'),
         }
     )
     done = shell("-q", *server.address, stdin=".ready\n")
@@ -805,7 +805,7 @@ def test_orders(fake):
     assert commands(server, '.remove a"b') == ""
     assert json.loads(server.last().body) == {"id": 'a"b'}
     assert commands(server, ".stepdown") == (
-        "ERR! server responded with 500 Internal Server Error: stepdown: cannot find peer\n"
+        "ERR! server responded with 500 Internal Server Error: cannot find peer\n"
     )
     assert server.last().body == b""
     server.answers[("POST", "/leader?wait=true")] = (200, "")
@@ -1405,7 +1405,7 @@ def test_commands_that_look_at_a_node(server):
     assert "\nready\n" in out
     assert out.endswith("+------+\n| name |\n+------+\n")
     assert "build:\n" in commands(server, ".status")
-    assert "cmdline: [" in commands(server, ".expvar")
+    assert "memstats:" in commands(server, ".expvar")
     assert commands(server, ".extensions") == ""
     out = commands(server, ".snapshot")
     assert out == ""

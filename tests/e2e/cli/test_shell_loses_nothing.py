@@ -776,7 +776,7 @@ def test_scripts_for_the_sqlite3_shell_are_read_and_restored_whole(server, tmp_p
         status, out = script(server, f"{way} {tmp_path}/s.sql\n")
         assert status == 0, out
         assert server.query("SELECT sql FROM sqlite_schema ORDER BY name") == [[sql] for sql in schema]
-    error = server.post("/db/load", text.encode()).results[0]["error"]
+    error = server.post("/db/load", text.encode()).results_of(400)[0]["error"]
     assert error.startswith("line 4, CREATE TABLE t(") and error.endswith(": table t already exists"), error
     assert server.post("/db/load", b"PRAGMA journal_mode=WAL;\n").json["error"] == "disallowed pragma"
 

@@ -41,8 +41,8 @@ def cancel(node, text="endless"):
     wait_until(lambda: node.ask("DELETE", "/db/activity/" + running(node, text)).status == 202, "a cancel")
 
 
-def errors(response):
-    return [r.get("error") for r in response.results]
+def errors(response, status=200):
+    return [r.get("error") for r in response.results_of(status)]
 
 
 def values(node):
@@ -64,7 +64,7 @@ def test_only_statements_before_the_cancelled_one_stay(node):
             ("/db/load?transaction", ";".join(statements).encode(), [CANCELLED], [])]:
         response = background(node.post, path, body)
         cancel(node)
-        assert errors(response()) == expected, path
+        assert errors(response(), 400 if "load" in path else 200) == expected, path
         assert values(node) == stays, path
         node.execute("DELETE FROM t")
 

@@ -96,7 +96,7 @@ def test_a_replica_neither_votes_nor_leads(cluster):
     assert "3" not in cluster[1].get("/nodes").json
     cluster[1].wait_log("joined successfully as non-voter")
     answer = cluster[1].post("/leader?wait", {"id": "3"})
-    assert (answer.status, answer.text.strip()) == (500, "stepdown: node 3 is not a voter")
+    assert (answer.status, answer.json["error"]) == (500, "node 3 is not a voter")
     assert cluster.leader() is cluster[1]
 
 
@@ -601,7 +601,7 @@ def test_leadership_goes_where_it_is_sent(cluster):
     for body, status, text in (({"id": "nosuch"}, 404, "node not found in cluster"),
                                ({"id": cluster.leader().id}, 500, "cannot step down to the current Leader")):
         answer = cluster[2].post("/leader?wait", body)
-        assert (answer.status, answer.text.strip()) == (status, "stepdown: " + text)
+        assert (answer.status, answer.json["error"]) == (status, text)
 
 
 @pytest.mark.exhaustive
@@ -626,7 +626,7 @@ def test_a_node_that_was_paused_does_not_take_its_data_for_fresh(cluster, leads)
 
 def test_nobody_to_step_down_to(running):
     answer = running.post("/leader?wait")
-    assert (answer.status, answer.text.strip()) == (500, "stepdown: cannot find peer")
+    assert (answer.status, answer.json["error"]) == (500, "cannot find peer")
     assert running.post("/leader").status == 200
 
 

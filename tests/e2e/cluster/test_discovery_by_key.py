@@ -91,7 +91,7 @@ def test_tls_and_logins(make_store, make_node, cluster, directory, kind):
     wait_says(b, "certificate subject name")
     assert disco(a)["num_lookups_failed"] > 0 and "HTTP status 40" in disco(a)["last_error"]
     for node in a, b:
-        node.stop(status=1).start(*store.flags(), *CALM)
+        node.stop(status=1).start(*store.flags(), *CALM, "-http-pprof")
     cluster.wait_voters(2)
     wait_reported(store, lambda: a)
     store.forget_logins()

@@ -54,7 +54,7 @@ def test_cancel_by_tag_may_overtake_its_request_and_spares_others(db):
     assert db.ask("DELETE", "/db/activity?tag=a").status == 202
     for path in "execute?", "request?", "request?connection&":
         assert db.post(f"/db/{path}tag=a", ["INSERT INTO t VALUES(1)"]).results == FAILED
-    assert db.post("/db/load?tag=a", "INSERT INTO t VALUES(1)").results == FAILED
+    assert db.post("/db/load?tag=a", "INSERT INTO t VALUES(1)").results_of(400) == FAILED
     db.execute("INSERT INTO t VALUES(2)", params="?tag=b")
     assert db.query("SELECT a FROM t") == [[2]]
 

@@ -69,7 +69,7 @@ def test_the_counters_of_debug_vars_are_there(node):
     node.execute("CREATE TABLE t (a)")
     p, variables = scrape(node), node.get("/debug/vars").json
     for name, counters in variables.items():
-        if name in ("cmdline", "memstats"):
+        if name == "memstats":
             continue
         for key in counters:
             series = "rqlite_vars_%s_%s" % (name.replace(".", "_"), key)
@@ -196,7 +196,7 @@ def test_status_tells_of_the_last_backup(node):
 
 
 def test_the_threads_are_listed_with_their_states(node):
-    node.start()
+    node.start("-http-pprof")
     text = node.get("/debug/pprof/goroutine").text
     threads = [line for line in text.splitlines() if line.startswith("thread ")]
     assert len(threads) > 4

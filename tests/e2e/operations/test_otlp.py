@@ -14,7 +14,7 @@ from certificates import Authority
 from conftest import E2E, PATIENCE, die_with_us, free_ports, read_all, run, wait_until
 
 FAILED = "error exporting metrics: "
-OFTEN, NEVER = ("-otlp-interval", "50ms"), ("-otlp-interval", "1h")
+OFTEN, NEVER = ("-otlp-metrics-interval", "50ms"), ("-otlp-interval", "1h")
 
 
 class Push:
@@ -95,7 +95,7 @@ def test_the_last_push_has_every_number_of_debug_vars(node, collector):
     node.start(*collector.at("clear"), "-otlp-insecure", *NEVER)
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
     variables = {"rqlite.%s.%s" % (group, key): value for group, values in node.get("/debug/vars").json.items()
-                 if group not in ("cmdline", "memstats") for key, value in values.items()}
+                 if group != "memstats" for key, value in values.items()}
     node.wait_log("node HTTP API available")
     log = node.stop().log()
     (push,) = collector.pushes(node)

@@ -104,7 +104,7 @@ def refused(answer):
 
 
 def test_each_permission_opens_its_endpoints_and_no_other(guarded):
-    node = guarded(each_with_one() + [user("both", "b", "query", "execute")])
+    node = guarded(each_with_one() + [user("both", "b", "query", "execute")], "-http-pprof")
     for method, path, body, needed in ENDPOINTS:
         for p in PERMISSIONS:
             allowed = p in needed.split("|")
@@ -433,7 +433,6 @@ REMOTE = [
     ("POST", "/db/request", ["SELECT 1"], "remote Request not authorized"),
     ("GET", "/db/backup", None, "remote backup not authorized"),
     ("POST", "/db/load", "SELECT 1", "remote load not authorized"),
-    ("POST", "/db/load", "", "remote load not authorized"),
     ("POST", "/db/load", b"SQLite format 3\0" + bytes(200), "remote load not authorized"),
     ("DELETE", "/remove", {"id": "nobody"}, "remote remove node not authorized"),
     ("POST", "/leader?wait", None, "remote stepdown not authorized"),
@@ -448,7 +447,7 @@ def test_the_leader_checks_what_a_follower_forwards(guarded_cluster):
     assert follower.execute("CREATE TABLE t(a)") == [{}]
     for method, path, body, text in REMOTE:  # the follower would let them
         answer = follower.ask(method, path, body, headers=as_user("u:u"))
-        assert (answer.status, answer.text) == (401, text + "\n"), (path, answer)
+        assert (answer.status, answer.text) == (401, text + "\n" if path.startswith("/db/") else '{"error":"%s"}' % text), (path, answer)
         assert answer.headers["WWW-Authenticate"] == 'Basic realm="rqlite"'
     assert follower.get(SELECT + "&level=none", headers=as_user("u:u")).status == 200
     for _ in range(2):
@@ -652,12 +651,12 @@ def test_a_stranger_at_a_raft_address_is_not_told_a_password(make_node, users_fi
 def test_passwords_in_addresses_are_not_shown(make_node):
     node = make_node("2")
     join = "http://joiner:s%40cret@127.0.0.1:1,http://x:s@cret@127.0.0.1:1,127.0.0.1:1"
-    node.launch("-join", join, "-join-attempts", "100000", "-join-interval", "10ms")
+    node.launch("-http-pprof", "-join", join, "-join-attempts", "100000", "-join-interval", "10ms")
     shown = join.replace("joiner:s%40cret", "***").replace("x:s@cret", "***")
     node.wait_log("sleeping")
     for path in ("/debug/vars", "/debug/pprof/cmdline", "/status"):
         assert "cret@" not in node.get(path).text
-    assert shown in node.get("/debug/vars?key=cmdline").json["cmdline"]
+    assert shown in node.get("/debug/pprof/cmdline").text
     assert "cret@" not in node.log()
     assert shown in node.wait_log("launch command: ")
     node.kill()

@@ -61,7 +61,7 @@ def test_t2_no_second_statement_of_a_schema_runs(running, directory, secret, enc
     restored = os.path.join(directory, "restored")
     subprocess.run(["sqlite3", restored], input=dump, text=True, check=True, cwd=directory)
     assert sqlite3.connect(restored).execute("SELECT a FROM v ORDER BY a").fetchall() == [(1,), (2,)]
-    assert running.post("/db/load", dump, headers={"Content-Type": "text/plain"}).status == 200
+    assert "already exists" in running.post("/db/load", dump, headers={"Content-Type": "text/plain"}).text
     running.kill().start()
     assert running.query("SELECT a FROM v ORDER BY a") == [[1], [2]]
     assert not os.path.exists(written)
@@ -362,7 +362,7 @@ def test_a1_a_schema_that_says_if_not_exists_stops_nobody(node, directory):
     assert load(node, path).status == 200
     text = """CREATE VIRTUAL TABLE g USING fts5(x); ALTER TABLE g RENAME TO h; ALTER TABLE f RENAME TO g;
         INSERT INTO "g_config" VALUES('version',99);"""
-    assert "UNIQUE constraint failed: g_config.k" in node.post("/db/load", text.encode()).text
+    assert "table g_config may not be modified" in node.post("/db/load", text.encode()).text
     node.execute("CREATE TABLE t(x)", "INSERT INTO t VALUES(1)")
 
 

@@ -143,7 +143,7 @@ def test_a_load_that_fails_changes_nothing(running):
         assert running.one("SELECT count(*) FROM Track") == 3503
     # an SQL text with its own transaction leaves nothing behind, either
     answer = running.post("/db/load", "BEGIN; DELETE FROM Track; INSERT INTO nowhere VALUES(1); COMMIT;")
-    assert answer.results == [{"error": "no such table: nowhere"}]
+    assert answer.results_of(400) == [{"error": "no such table: nowhere"}]
     assert running.one("SELECT count(*) FROM Track") == 3503
 
 

@@ -60,8 +60,6 @@ class Still(Generator):
 def compare(node, plain, path, statements):
     want = [plain.ask(s) for s in statements]
     answer = node.post(path, statements)
-    if "inf" in repr(want) and "unsupported value" in answer.text:  # a read fails for that
-        return
     for sql, w, g in zip(statements, want, answer.results):
         if path == "/db/query" and "error" in g:  # a read that was preempted has streamed the rows before its error
             g = {"error": g["error"]}

@@ -97,7 +97,7 @@ def ready(node):
 @pytest.mark.parametrize("path", ["/db/execute", "/db/request"])
 def test_a_start_up_script_runs(ready, path):
     assert ready.post(path, [START_UP]).results == [{"last_insert_id": 1, "rows_affected": 1}]
-    assert ready.post(path, [START_UP]).results == [{"last_insert_id": 1}]
+    assert ready.post(path, [START_UP]).results == [{}]
     assert ready.query("SELECT * FROM app") == [[1, None]]
     assert ready.post(path, ["INSERT INTO app VALUES(2, 9)"]).results == [{"error": "FOREIGN KEY constraint failed"}]
 

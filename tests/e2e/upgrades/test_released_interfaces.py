@@ -65,7 +65,7 @@ def test_no_released_name_is_missing(node, collect):
 
 
 def test_every_released_route_responds(node):
-    node.start()
+    node.start("-pprof")
     for line in sorted(released("routes")):
         method, path, statuses = line.split()
         assert str(node.ask(method, path).status) in statuses.split("|"), line

@@ -439,7 +439,7 @@ static void defaults(void **state)
     assert_int_equal(p.o.raft_snap, 8192);
     assert_int_equal(p.o.raft_snap_wal_size, 4194304);
     assert_true(p.o.raft_snap_int_ns == 10 * SECOND);
-    assert_true(p.o.raft_shutdown_stepdown && p.o.expvar && p.o.pprof);
+    assert_true(p.o.raft_shutdown_stepdown && p.o.expvar && !p.o.pprof);
     assert_false(p.o.on_disk || p.o.fk || p.o.write_queue_tx);
     assert_int_equal(p.o.write_queue_capacity, 1024);
     assert_int_equal(p.o.write_queue_batch_size, 128);
@@ -525,7 +525,7 @@ static void otlp_is_checked(void **state)
         assert_fatal("-otlp-endpoint is not a valid address");
     }
     parse("-otlp-endpoint=h:1", "-otlp-interval=0", "d");
-    assert_fatal("-otlp-interval must be greater than zero");
+    assert_fatal("-otlp-metrics-interval must be greater than zero");
     parse("-otlp-endpoint=h:1", "-otlp-insecure", "-otlp-no-verify", "d");
     assert_fatal("-otlp-insecure cannot be used with other OTLP TLS options");
     parse("-otlp-endpoint=h:1", "-otlp-ca-cert=/no/such", "d");

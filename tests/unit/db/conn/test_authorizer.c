@@ -277,9 +277,8 @@ static void alter_table_sees_whether_the_rows_fit(void **state)
                         "ALTER TABLE s ADD COLUMN b TEXT",
                         "ALTER TABLE t ADD COLUMN c DEFAULT 0 CHECK(c>0)",
                         "ALTER TABLE t ADD COLUMN n AS (nullif(a,1)) NOT NULL", NULL),
-                "{} | {} | id=1 n=1 | id=1 n=1 | id=1 n=1 | id=1 n=1 | id=1 n=1 | "
-                "id=1 n=1 | error: CHECK constraint failed | "
-                "error: NOT NULL constraint failed");
+                "{} | {} | id=1 n=1 | id=1 n=1 | {} | {} | {} | {} | error: CHECK "
+                "constraint failed | error: NOT NULL constraint failed");
     execute(&f,
             "CREATE TRIGGER r AFTER INSERT ON s BEGIN INSERT INTO t(a) SELECT"
             " quick_check FROM pragma_quick_check; END",

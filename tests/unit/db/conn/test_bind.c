@@ -262,7 +262,7 @@ static void many_may_have_names(void **state)
     }
     execute(f, "CREATE TABLE t(a)", "INSERT INTO t VALUES(1)", NULL);
     assert_text(ask(f, (char *)sql.data, p, N + 1), "(a, b, c, n) [1, 2, 15998, 1]");
-    assert_text(tell(f, (char *)sql.data, p, N + 1), "id=1 n=1");
+    assert_text(tell(f, (char *)sql.data, p, N + 1), "{}");
     buf_fini(&sql);
     free(names);
     free(p);

@@ -706,7 +706,7 @@ static void another_program_cannot_write(void **state)
         assert_int_equal(write_to(f.path, "UPDATE t SET v=2"), SQLITE_BUSY);
         assert_int_equal(write_to(f.path, "SELECT * FROM t"), SQLITE_OK);
         switch (i) {
-        case 0: assert_text(execute(&f, "DELETE FROM t WHERE v=2", NULL), "id=1"); break;
+        case 0: assert_text(execute(&f, "DELETE FROM t WHERE v=2", NULL), "{}"); break;
         case 1: execute(&f, "BEGIN", "DELETE FROM t", "ROLLBACK", NULL); break;
         case 2: whole(f.db, &m, &st); break;
         case 3: assert_true(write_back(&f)); break;

@@ -122,7 +122,7 @@ static void fts5_writes_the_same_segments(void **state)
         assert_intact(f);
         run(f, "DROP TABLE f");
     }
-    assert_int_equal(digest, 0xcc95ec819e98ef8f);
+    assert_int_equal(digest, 0x6a057aae38985df3);
 }
 
 static void appends_and_expressions_give_the_same_rows(void **state)
@@ -150,7 +150,7 @@ static void appends_and_expressions_give_the_same_rows(void **state)
     }
     run(f, "UPDATE OR IGNORE t SET id = id + 2000000 WHERE id BETWEEN 0 AND 5000");
     assert_intact(f);
-    assert_int_equal(digest, 0x0f7539c3ff56c3c1);
+    assert_int_equal(digest, 0x8063a1acf50b9c04);
 }
 
 int main(void)

@@ -186,7 +186,7 @@ static void each_entry_has_its_own_limit(void **state)
     assert_int_equal(db_commit(f.db, NULL), ERR_OK);
     assert_text(query(&f, "SELECT sum(length(x)) FROM t", NULL),
                 "(sum(length(x))) [20000000]");
-    assert_text(execute(&f, "VACUUM", NULL), "id=100 n=1");
+    assert_text(execute(&f, "VACUUM", NULL), "{}");
     fixture_close(&f);
 }
 

@@ -851,7 +851,7 @@ static void a_loaded_file_is_the_whole_database(bool on_disk)
                 "{} | id=3 n=1");
     assert_text(
         request(&f, "UPDATE foo SET name='x' WHERE 0", "PRAGMA foreign_keys", NULL),
-        "id=3 | (foreign_keys) [1]");
+        "{} | (foreign_keys) [1]");
 
     make_file(backup_path(&f),
               "PRAGMA journal_mode=WAL; CREATE TABLE w(a); INSERT INTO w VALUES(1),(2);");
@@ -1307,7 +1307,7 @@ static void a_search_index_that_lost_its_version_can_be_used(void **state)
                       "SELECT v FROM \"s d_config\" WHERE k='version'", NULL),
                 "(x) ['hello'] | (x) ['you'] | (v) [5]");
     assert_text(execute(&f, "INSERT INTO w(w) VALUES('rebuild')", "DROP TABLE w", NULL),
-                "id=0 n=1 | id=0 n=1");
+                "id=0 n=1 | {}");
     unlink(backup_path(&f));
     fixture_close(&f);
 }

@@ -413,27 +413,11 @@ static void rows_of_a_failed_statement_are_dropped(void **state)
     }
 }
 
-static void an_infinite_value_fails_a_read(void **state)
+static void an_infinite_value_is_a_string(void **state)
 {
     (void)state;
-    start(0);
-    s->pace = SINK_WAITS;
-    columns1("a", NULL);
-    row1(r(-INFINITY));
-    s->ops->rows_end(s, 0);
-    columns1("a", NULL);
-    s->ops->rows_end(s, 0);
-    assert_string_equal(finish(), "!unsupported value: -Inf");
-    start(FLAG(associative));
-    s->pace = SINK_PAUSES;
-    assert_string_equal(one("real", r(INFINITY)), "!unsupported value: +Inf");
-}
-
-static void an_infinite_value_fails_no_write(void **state)
-{
-    (void)state;
-    assert_string_equal(value_in("real", r(INFINITY), 0), "9e999");
-    assert_string_equal(value_in(NULL, r(-INFINITY), 0), "-9e999");
+    assert_string_equal(value_in("real", r(INFINITY), 0), "\"Infinity\"");
+    assert_string_equal(value_in(NULL, r(-INFINITY), 0), "\"-Infinity\"");
 }
 
 /* --- what has left --- */
@@ -512,28 +496,6 @@ static void an_error_stands_behind_rows_that_have_left(void **state)
 }
 
 #define BEGUN "{\"results\":[{\"columns\":[\"a\"],\"types\":[\"integer\"],\"values\":[[1]"
-
-static void an_infinite_value_behind_what_has_left_is_an_error(void **state)
-{
-    static const char error[] = "\"error\":\"unsupported value: +Inf\"";
-    char text[500];
-
-    (void)state;
-    for (int same = 0; same < 2; same++) {
-        start_sending(0);
-        columns1("a", NULL);
-        assert_true(row1_sent(i(1)));
-        assert_true(row1(i(2)));
-        if (!same) {
-            s->ops->rows_end(s, 0);
-            columns1("b", NULL);
-        }
-        assert_false(row1(r(INFINITY)));
-        snprintf(text, sizeof text, BEGUN ",[2]]%s%s}],%s}", same ? "," : "},{", error,
-                 error);
-        assert_string_equal(finish_sent((struct json_envelope){0}), text);
-    }
-}
 
 static void a_row_too_large_behind_what_has_left_is_an_error(void **state)
 {
@@ -733,10 +695,8 @@ int main(void)
         cmocka_unit_test(only_dates_become_time_stamps),
         cmocka_unit_test(a_number_that_is_no_time_stays_one),
         cmocka_unit_test(rows_of_a_failed_statement_are_dropped),
-        cmocka_unit_test(an_infinite_value_fails_a_read),
-        cmocka_unit_test(an_infinite_value_fails_no_write),
+        cmocka_unit_test(an_infinite_value_is_a_string),
         cmocka_unit_test(an_error_stands_behind_rows_that_have_left),
-        cmocka_unit_test(an_infinite_value_behind_what_has_left_is_an_error),
         cmocka_unit_test(a_row_too_large_behind_what_has_left_is_an_error),
         cmocka_unit_test(a_failure_of_the_whole_stands_behind_what_has_left),
         cmocka_unit_test(a_result_that_ends_without_a_word_is_not_completed),

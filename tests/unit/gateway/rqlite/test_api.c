@@ -175,7 +175,7 @@ static void a_refused_pragma_refuses_the_request(void **state)
     post("/db/execute?queue", "[\"PRAGMA query_only=1\"]");
     expect(200, JSON, "{\"results\":[],\"error\":\"disallowed pragma\"}");
     post("/db/load", "PRAGMA query_only=1");
-    expect(200, TEXT, "{\"results\":[],\"error\":\"disallowed pragma\"}");
+    expect(400, TEXT, "{\"results\":[],\"error\":\"disallowed pragma\"}");
 }
 
 static void failures_become_statuses(void **state)
@@ -221,8 +221,12 @@ static void failures_become_statuses(void **state)
         post("/db/execute", "[\"a\"]");
         expect(rows[i].execute, json ? JSON : TEXT, rows[i].execute_body);
         assert_string_equal(client_header(&last, "X-Rqlite-Served-By"), "");
+        char error[200];
+
         request("DELETE", "/remove", "{\"id\":\"2\"}");
-        expect(rows[i].remove, TEXT, rows[i].remove_body);
+        snprintf(error, sizeof error, "{\"error\":\"%.*s\"}",
+                 (int)strcspn(rows[i].remove_body, "\n"), rows[i].remove_body);
+        expect(rows[i].remove, JSON, error);
     }
     f.fail = ERR_UNAUTHORIZED;
     get("/db/query?q=a");
@@ -234,7 +238,7 @@ static void failures_become_statuses(void **state)
     post("/db/load", "x");
     expect(401, TEXT, "remote load not authorized\n");
     post("/leader", "");
-    expect(401, TEXT, "remote stepdown not authorized\n");
+    expect(401, JSON, "{\"error\":\"remote stepdown not authorized\"}");
 }
 
 static void a_redirect_keeps_path_and_query(void **state)
@@ -265,28 +269,6 @@ static void a_redirect_keeps_path_and_query(void **state)
     f.fail = ERR_NO_LEADER;
     post("/db/execute?redirect", "[\"a\"]");
     expect(503, TEXT, "leader not found\n");
-}
-
-static void infinite(struct row_sink *s)
-{
-    const struct row_column c = {"1", NULL, NULL};
-    struct db_value v = {.type = DB_REAL, .u.r = __builtin_inf()};
-
-    s->pace = SINK_PAUSES;
-    s->ops->columns(s, &c, 1);
-    s->ops->row(s, &v, 1);
-    s->ops->rows_end(s, 1000);
-}
-
-static void an_infinite_value_is_a_500(void **state)
-{
-    (void)state;
-    reset();
-    f.results = infinite;
-    f.served_by = "host:4001";
-    get("/db/query?q=a");
-    expect(500, TEXT, "unsupported value: +Inf\n");
-    assert_string_equal(client_header(&last, "X-Rqlite-Served-By"), "host:4001");
 }
 
 static void checks_come_in_order(void **state)
@@ -342,7 +324,7 @@ static void a_load_tells_files_from_text(void **state)
     f.results = two_writes;
     f.served_by = "host:4001";
     post("/db/load", "CREATE TABLE t(a)");
-    expect(200, TEXT,
+    expect(400, TEXT,
            "{\"results\":[{\"last_insert_id\":1,\"rows_affected\":1},{\"error\":\"no "
            "such table: x\"}]}");
     assert_string_equal(f.asked, "load script 17\n");
@@ -366,8 +348,7 @@ static void a_load_tells_files_from_text(void **state)
     expect(200, TEXT, "{\"results\":[]}");
     assert_string_equal(f.asked, "load file 4096\n");
     post("/db/load", "");
-    expect(200, TEXT, "{\"results\":[]}");
-    assert_string_equal(f.asked, "load script 0\n"); /* so it needs no other permission */
+    expect(400, TEXT, "the body is empty: is there such a file?\n");
     post("/db/load", "SELECT 1; -- first; second");
     assert_string_equal(f.asked, "load script 26\n");
     post("/db/load", "DELETE FROM t -- someWHERE a=1;");
@@ -375,7 +356,7 @@ static void a_load_tells_files_from_text(void **state)
            "a comment goes on to the end of the data, as it has no line ends: send a "
            "file with curl --data-binary, not with -d\n");
     post("/db/load", "/* ; */ PRAGMA journal_mode=DELETE; -- x\n");
-    expect(200, TEXT, "{\"results\":[],\"error\":\"disallowed pragma\"}");
+    expect(400, TEXT, "{\"results\":[],\"error\":\"disallowed pragma\"}");
     f.fail = ERR_INVALID;
     f.fail_text = "invalid SQLite data";
     request_n("POST", "/db/load", "", file, sizeof file);
@@ -552,14 +533,14 @@ static void nodes_are_listed_in_two_forms(void **state)
     get("/nodes?ver=2&pretty");
     expect(200, JSON, "{\n    \"nodes\": []\n}");
     get("/leader");
-    expect(503, TEXT, "leader not found\n");
+    expect(503, JSON, "{\"error\":\"leader not found\"}");
     f.fail = ERR_NOT_OPEN;
     f.fail_text = "store not open";
     get("/nodes");
     expect(503, TEXT, "store nodes: store not open\n");
     f.fail = ERR_NO_LEADER;
     get("/leader");
-    expect(503, TEXT, "leader not found\n");
+    expect(503, JSON, "{\"error\":\"leader not found\"}");
 }
 
 static void a_leader_is_asked_to_step_down(void **state)
@@ -591,13 +572,13 @@ static void a_leader_is_asked_to_step_down(void **state)
     f.fail = ERR_NOT_FOUND;
     f.fail_text = "node not found in cluster";
     post("/leader", "");
-    expect(500, TEXT, "stepdown: node not found in cluster\n");
+    expect(500, JSON, "{\"error\":\"node not found in cluster\"}");
     request_n("POST", "/leader", json, "{\"id\":9}", 8);
-    expect(404, TEXT, "stepdown: node not found in cluster\n");
+    expect(404, JSON, "{\"error\":\"node not found in cluster\"}");
     f.fail = ERR_NOT_OPEN;
     f.fail_text = "store not open";
     post("/leader", "");
-    expect(503, TEXT, "stepdown: store not open\n");
+    expect(503, JSON, "{\"error\":\"store not open\"}");
 }
 
 static enum ready_stage stage;
@@ -763,7 +744,7 @@ static void counters_are_a_line_for_each_map(void **state)
     post("/db/execute", "[\"a\",\"b\"]");
     assert_int_equal(metrics_get(f.metrics, METRIC_http_execute_stmts_rx), before + 2);
     get("/debug/vars?key=cmdline");
-    expect(200, JSON, "{\n\"cmdline\": [\"rqlited\",\"-node-id\",\"1\"]\n}\n");
+    expect(200, JSON, "{\n\n}\n");
     get("/debug/vars?key=queue");
     expect(200, JSON,
            "{\n\"queue\": {\"num_flush\": 0, \"num_timeout\": 0, \"objects_rx\": 0, "
@@ -772,7 +753,7 @@ static void counters_are_a_line_for_each_map(void **state)
     expect(200, JSON, "{\n\n}\n");
     post("/debug/vars", "");
     assert_int_equal(last.status, 200);
-    assert_true(strstr(last.body, "\"cluster\"") < strstr(last.body, "\"cmdline\""));
+    assert_true(strstr(last.body, "\"cluster\"") < strstr(last.body, "\"http\""));
     assert_true(strstr(last.body, "\"http\"") < strstr(last.body, "\"memstats\""));
     assert_true(strstr(last.body, "\"memstats\"") < strstr(last.body, "\"mux\""));
 }
@@ -891,7 +872,6 @@ int main(void)
         cmocka_unit_test(a_refused_pragma_refuses_the_request),
         cmocka_unit_test(failures_become_statuses),
         cmocka_unit_test(a_redirect_keeps_path_and_query),
-        cmocka_unit_test(an_infinite_value_is_a_500),
         cmocka_unit_test(checks_come_in_order),
         cmocka_unit_test(sql_is_shown_as_it_runs),
         cmocka_unit_test(a_load_tells_files_from_text),
