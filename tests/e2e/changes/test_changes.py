@@ -248,6 +248,19 @@ def test_since_last_event_id_and_tables(node):
     assert node.post("/db/changes").status == 405
 
 
+def test_a_view_or_a_virtual_table_cannot_be_subscribed_to(node):
+    last = write(node.start(), "CREATE TABLE t(a)", "CREATE VIEW v AS SELECT a FROM t", "CREATE VIRTUAL TABLE docs USING fts5(a)")
+    for query, words in ("tables=t,V", "V has no changes of its own, because it is a view"), ("tables=docs&snapshot=1", "virtual table"):
+        with Stream(node, query) as s:
+            assert s.status == 400, query
+        assert words in node.get("/db/changes?" + query).text
+    with Stream(node, "tables=v", {"Last-Event-ID": str(last)}) as s:
+        assert s.status == 200
+    with Stream(node, "tables=docs_content,later") as s:
+        index = write(node, "INSERT INTO docs VALUES('a')")
+        assert s.next().id == index
+
+
 def test_a_batch_of_queued_writes_is_one_message(node):
     node.start("-write-queue-batch-size", "3", "-write-queue-timeout", "1h").execute("CREATE TABLE t(a)")
     with Stream(node) as s:
