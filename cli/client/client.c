@@ -789,6 +789,8 @@ static enum err client_send_to(struct client *c, const char *url,
         client_copy_header(&x, "X-Rqlite-Features", reply->features,
                            sizeof(reply->features));
         client_copy_header(&x, "Rqlite-Error", reply->failure, sizeof(reply->failure));
+        client_copy_header(&x, "Rqlite-Missing-Permission", reply->missing,
+                           sizeof(reply->missing));
         buf_append(&reply->body, "", 1);
         if (buf_error(&reply->body))
             e = why_set(why, ERR_NOMEM, "out of memory");

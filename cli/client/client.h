@@ -79,6 +79,7 @@ struct client_reply {
     char version[64];   /* X-Rqlite-Version; "" = absent */
     char features[128]; /* X-Rqlite-Features, the same */
     char failure[24];   /* Rqlite-Error, the same */
+    char missing[300];  /* Rqlite-Missing-Permission, the same */
     bool doubtful;      /* no answer came to a write that may have been carried out */
 };
 

@@ -1060,7 +1060,12 @@ components:
       description: Invalid parameter or body.
       content:
         text/plain: {}
-    Unauthorized: {description: Bad credentials or missing permission.}
+    Unauthorized:
+      description: Bad credentials or missing permission.
+      headers:
+        Rqlite-Missing-Permission:
+          description: The permissions that the user lacks. Absent if the password is wrong.
+          schema: {type: string}
     QueueTimeout:
       description: The queued write may still be applied.
       content:

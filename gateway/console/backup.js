@@ -80,7 +80,7 @@ function upload(file, kind) {
       if (e.lengthComputable) $('restore-progress').value = e.loaded / e.total;
     };
     x.onload = () => {
-      if (x.status === 401 || x.status === 403) { reject(new NotAllowed('db/load', x.getResponseHeader('X-Rqlite-Login'))); return; }
+      if (x.status === 401 || x.status === 403) { reject(new NotAllowed(name => x.getResponseHeader(name))); return; }
       const hasResults = x.status === 200 || (x.status === 400 && x.responseText.startsWith('{'));
       if (!hasResults) { reject(new Error((x.responseText.trim() || x.statusText) + ' (' + x.status + ')')); return; }
       const a = parseExact(x.responseText), error = a.error || a.results?.find(r => r.error)?.error;

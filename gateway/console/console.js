@@ -53,7 +53,7 @@ const unanswered = e => { throw e.name === 'AbortError' ? e : new Unanswered(); 
 /* The answer, if it is one to go on with. */
 async function request(path, {headers, ...options} = {}) {
   const r = await fetch(NODE + path, {cache: 'no-store', headers: {...BY_PAGE, ...headers}, ...options}).catch(unanswered);
-  if (r.status === 401 || r.status === 403) throw new NotAllowed(path, r.headers.get('X-Rqlite-Login'));
+  if (r.status === 401 || r.status === 403) throw new NotAllowed(name => r.headers.get(name));
   if (!r.ok) throw new Refused((await r.text().catch(unanswered)).trim() || r.statusText, r.status);
   return r;
 }
@@ -250,8 +250,7 @@ async function send(endpoint, params, statements, signal) {
   } catch (e) {
     if (!(e instanceof NotAllowed) || e.isWrongPassword || endpoint !== 'request') throw e;
     const mayRead = statements.some(sql => isQuery(sql) || /^PRAGMA$/i.test(firstWord(sql)));
-    const written = mayRead ? null : await to('execute').catch(refusal => { if (!(refusal instanceof NotAllowed)) throw refusal; });
-    if (written) return written;
+    if (!mayRead && (e.missing ?? 'query').split(', ').includes('query')) return to('execute');
     const a = await to('query'), errors = (a.results || []).filter(r => r.error);
     if (!a.error && statements.every(sql => controlOf(sql).kind)) return a; // a reader has transactions, too
     if (a.error || !errors.every(r => MISTYPED.test(r.error)) || !mayRead && errors.length === 0) throw e;

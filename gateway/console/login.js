@@ -1,17 +1,14 @@
 /* Who is signed in, and why the node refuses a request. */
 'use strict';
 
-/* The permission that each path needs; the first match counts. */
-const PERMISSIONS = [['db/query', 'query'], ['db/watch', 'query'], ['db/execute', 'execute'], ['db/request', 'execute'],
-  ['db/backup', 'backup'], ['db/load', 'load'], ['db/activity', 'query'], ['db/statements', 'status'], ['readyz', 'ready'], ['console/', 'ui'], ['', 'status']];
-
 class NotAllowed extends Error {
-  /* login: the response's header X-Rqlite-Login. */
-  constructor(path, login) {
+  /* header: returns a header of the response by its name. */
+  constructor(header) {
     super();
-    this.isWrongPassword = login === 'wrong';
+    this.isWrongPassword = header('X-Rqlite-Login') === 'wrong';
+    this.missing = header('Rqlite-Missing-Permission');
     this.message = this.isWrongPassword ? 'Not allowed: the user name or password is wrong. Reload the page to sign in again.'
-      : 'Not allowed: this needs the permission ' + PERMISSIONS.find(([start]) => path.startsWith(start))[1] + '.';
+      : this.missing ? 'Not allowed: this needs the permission ' + this.missing + '.' : 'Not allowed.';
   }
 }
 

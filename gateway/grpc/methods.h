@@ -27,8 +27,8 @@ struct grpc_method {
     grpc_consumer *on_message; /* set if the client streams */
 };
 
-/* methods.c: for a client that lacks a permission. */
-struct grpc_status grpc_denied(const struct grpc_call *c);
+/* methods.c: for a client that lacks these permissions (denial.h). */
+struct grpc_status grpc_denied(const struct grpc_call *c, const char *missing);
 
 /* receive.c: decode the single request message, then run the handler. */
 void grpc_receive_one(struct grpc_call *c);

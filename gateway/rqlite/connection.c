@@ -3,6 +3,7 @@
 #include "core/base/base64.h"
 #include "core/base/conn_settings.h"
 #include "core/base/metrics.h"
+#include "gateway/common/denial.h"
 #include "gateway/common/slow.h"
 #include "gateway/common/sql_call.h"
 #include "gateway/rqlite/api.h"
@@ -216,7 +217,7 @@ static bool connection_prepare(struct json_call *c, const struct params *p,
          (c->sql.call.reads && !c->sql.call.may_read)))
         e = ERR_UNAUTHORIZED;
     if (e == ERR_UNAUTHORIZED)
-        http_respond_empty(x, 401, API_JSON);
+        denial_respond(x, denial_missing_for_sql(&c->sql), API_JSON);
     else if (e == ERR_NOMEM)
         http_respond_no_memory(x);
     else if (e)
@@ -246,6 +247,7 @@ void api_connection(struct http_exchange *x, const struct params *p,
     sql_call_init(&c->sql, x, &c->message);
     call->may_read = x->granted & permissions & AUTH_QUERY;
     call->may_write = x->granted & permissions & AUTH_EXECUTE;
+    call->write_needs = denial_missing(x, permissions & AUTH_EXECUTE, false);
     call->request.base.timeout_ns = p->timeout_ns;
     call->request.base.no_deadline = p->timeout_ns == 0;
     if (!connection_prepare(c, p, permissions) ||

@@ -7,6 +7,7 @@
 
 #include "core/base/metrics.h"
 #include "gateway/common/build.h"
+#include "gateway/common/denial.h"
 #include "gateway/rqlite/api.h"
 
 static const struct api_endpoint query_endpoint = {API_DATA, "query", API_JSON};
@@ -161,7 +162,7 @@ void api_request(struct http_exchange *x, const struct params *p)
         return;
     }
     if (~x->granted & (AUTH_QUERY | AUTH_EXECUTE)) { /* see route_has_connection() */
-        http_respond_empty(x, 401, API_JSON);
+        denial_respond(x, denial_missing(x, AUTH_QUERY | AUTH_EXECUTE, false), API_JSON);
         return;
     }
     if (!api_read_statements(x, p, &request_endpoint, false, &statements)) return;

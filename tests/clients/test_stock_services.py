@@ -119,6 +119,8 @@ def test_changes_stream_filter_and_resume(follower, cluster):
         (c,), _ = take_write(stream)
         assert (c.op, c.table, c.columns, plain(c.before), plain(c.after)) == (c.UPDATE, "t", ["v"], [f"{2:2000}"], [1.5])
     assert failure(lambda: next(client.changes(since=10**9))) == ("OUT_OF_RANGE", "REJECTED")
+    client.execute("CREATE VIEW v AS SELECT * FROM t")
+    assert failure(lambda: next(Client(cluster[1]).changes(tables=["t", "v"]))) == ("INVALID_ARGUMENT", "REJECTED")
 
 
 def test_cluster_administration(cluster):
@@ -197,6 +199,10 @@ def test_permissions_over_tls(node, directory):
     for call in (lambda: reader.execute("DROP TABLE t"), lambda: writer.query("SELECT 1"), lambda: next(reader.changes()),
                  reader.backup, lambda: writer.load(b"DROP TABLE t;")):
         assert failure(call) == ("PERMISSION_DENIED", "REJECTED")
+    for call, missing in (lambda: reader.execute("DROP TABLE t"), "execute"), (lambda: next(reader.changes()), "changes"):
+        with pytest.raises(grpc.RpcError) as refusal:
+            call()
+        assert refusal.value.details() == "the user lacks the permission " + missing
     for method in ("Nodes", "Status", "Remove", "StepDown"):
         call = channel.unary_unary("/rqlite.v1.Cluster/" + method)
         assert failure(lambda c=call: c(b"", **reader.options)) == ("PERMISSION_DENIED", "REJECTED")

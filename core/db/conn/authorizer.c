@@ -161,7 +161,8 @@ static int authorizer_authorize_pragma(struct db_conn *c, const char *name,
     if (!c->writer && strcmp(p->name, "secure_delete") == 0 && !c->secure_delete &&
         !sql_is_off(value, value + strlen(value))) {
         seen->refused = "PRAGMA secure_delete was not set, because this request can only "
-                        "read; send it to /db/execute";
+                        "read; send it to /db/execute, as a user with the permission "
+                        "execute";
         return SQLITE_DENY;
     }
     seen->pragma_setting = true;

@@ -1,6 +1,7 @@
 """In a browser: the console shows what is true now, and says what to do."""
 import json
 import os
+import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -118,6 +119,28 @@ def test_a_refusal_names_the_permission_or_the_password(node, browser, directory
     assert not shown(browser, "not-seen")
     set_user(directory, "eve", "another", "all")
     wait_until(lambda: "password is wrong" in browser.paste("SELECT 1"), "the refusal")
+
+
+@pytest.mark.parametrize("perms, refusals", [
+    (["query:Artist"], {"INSERT INTO Artist VALUES(1)": "execute:Artist", "CREATE TABLE q(a)": "schema:q"}),
+    (["query"], dict.fromkeys(["PRAGMA user_version=3", "PRAGMA optimize", "PRAGMA secure_delete=1"], "execute")),
+    ([], {"INSERT INTO Artist VALUES(1)": "execute", "SELECT 1": "query"})], ids=["limited", "reader", "ui"])
+def test_the_server_says_which_permission_a_statement_lacks(node, browser, directory, perms, refusals):
+    browser.expect("403")
+    node.start().execute("CREATE TABLE Artist(name)")
+    start_with_user(node.stop(), directory, "eve", "ui", *perms)
+    browser.driver.get(f"http://eve:secret@127.0.0.1:{node.http}/console/")
+    wait_shown(browser, "user", "eve")
+    for sql, missing in refusals.items():
+        said = browser.paste(sql) + " " + shown(browser, "results")
+        assert re.search(f"the permission {missing}(?![:,\\w])", said), (sql, said)
+
+
+def test_a_failed_restore_shows_the_error_and_what_stays(node, browser):
+    browser.expect("400")
+    said = browser.open(node.start(), "backup").driver.execute_async_script(
+        "upload(new Blob(['INSERT INTO missing VALUES(1)']), 'sql').catch(e => arguments[0](e.message))")
+    assert said.startswith("no such table: missing. What ran before this stays")
 
 
 def start_with_two_users(node, directory, *public):

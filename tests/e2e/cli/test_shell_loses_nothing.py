@@ -547,7 +547,7 @@ def test_who_may_only_read_can_read(node, tmp_path):
                  "BEGIN; SELECT 3 AS n; ROLLBACK", "PRAGMA user_version")
     assert (done.returncode, done.stdout) == (0, "n\n1\nn\n2\nn\n3\nuser_version\n0\n")
     done = shell(address, "-u", "eve:s", "CREATE TEMP TABLE t(a)")
-    assert done.returncode == 1 and "also to TEMP tables, need execute" in done.stderr
+    assert done.returncode == 1 and "this needs the permission execute" in done.stderr
     for statement in ("SELECT 1", ".tables", ".status"):
         done = shell(address, statement)
         assert done.returncode == 1 and "log in with rqlite -u name:password" in done.stderr
@@ -566,7 +566,7 @@ def test_who_may_only_write_can_write(node, tmp_path):
     assert done.returncode == 0, done.stdout
     for statement in ("SELECT * FROM t", "BEGIN; DELETE FROM t; SELECT * FROM t; COMMIT"):
         done = shell(address, "-u", "eve:s", statement)
-        assert done.returncode == 1 and "the user may not do this" in done.stderr
+        assert done.returncode == 1 and "this needs the permission query" in done.stderr
 
 
 APP = {"username": "app", "password": "a", "perms": ["query", "execute"]}
