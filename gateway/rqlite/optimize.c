@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* POST /db/optimize [http-api#optimize]: PRAGMA optimize as an ordinary write. */
+/* POST /db/optimize [sql#updating-planner-statistics]: PRAGMA optimize as an ordinary write. */
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-"""POST /db/optimize [http-api#optimize]."""
+"""POST /db/optimize [sql#updating-planner-statistics]."""
 import json
 import pathlib
 
