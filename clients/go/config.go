@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"database/sql"
 	"errors"
 	"fmt"
 	"net"
@@ -54,6 +55,9 @@ type Config struct {
 	Locking          bool          // transactions take row locks, unless they take the write lease
 	TransactionTemp  bool          // TEMP objects end with their transaction instead of the connection
 	ConvertIntegers  bool          // return integers in BOOLEAN columns as bool, and in date columns as time.Time
+	// With sql.LevelReadCommitted, transactions have that level unless they request a higher one.
+	// Immediate, Concurrent and Locking win over it. Otherwise all are serializable.
+	IsolationLevel sql.IsolationLevel
 	// Reads outside transactions go to the first host, and everything else to the leader.
 	LocalReads bool
 	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
@@ -185,6 +189,15 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		c.declined.concurrent = !c.Concurrent
 	case "locking":
 		c.Locking, err = parseBool(value)
+	case "isolation_level":
+		switch strings.ReplaceAll(strings.ToLower(value), " ", "_") {
+		case "read_committed":
+			c.IsolationLevel = sql.LevelReadCommitted
+		case "serializable", "repeatable_read":
+			c.IsolationLevel = sql.LevelSerializable
+		default:
+			return errors.New("expected serializable or read_committed")
+		}
 	case "transaction_temp":
 		c.TransactionTemp, err = parseBool(value)
 		c.declined.transactionTemp = !c.TransactionTemp

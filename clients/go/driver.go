@@ -95,7 +95,7 @@ const transactAttempts = 10
 
 // Transact runs work in an optimistic transaction and commits it. After a conflict
 // it runs work again under the write lease, up to ten times in all.
-// With Config.Locking, every attempt takes row locks instead.
+// With Config.Locking or at READ COMMITTED, every attempt is of that kind instead.
 func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
 	ctx = context.WithValue(ctx, concurrentKey{}, true)
 	for attempt := 1; ; attempt++ {

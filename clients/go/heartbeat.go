@@ -4,6 +4,7 @@ package rqlited
 
 import (
 	"context"
+	"database/sql"
 	"strings"
 	"sync"
 	"time"
@@ -25,9 +26,11 @@ type heartbeat struct {
 }
 
 // announcesHeartbeats reports whether a statement's request must set RunRequest.heartbeat.
-// An autocommit write does not, because that would limit its wait for the lease.
+// An autocommit write does not, because that would limit its wait for the lease. At READ COMMITTED it does,
+// so that it fails after busy_timeout instead of overwriting a locked row.
 func (c *conn) announcesHeartbeats(query string) bool {
-	return c.inTransaction() || c.tx.begin != "" || mayBegin(query)
+	return c.inTransaction() || c.tx.begin != "" || mayBegin(query) ||
+		c.readsCommitted(sql.LevelDefault) && mayCommit(query, false)
 }
 
 // mayBegin runs for each autocommit statement, for which a regular expression is too slow.
@@ -65,7 +68,7 @@ func skipBlanks(text string) string {
 // updateHeartbeats must follow each change of the connection's state.
 func (c *conn) updateHeartbeats() {
 	h := &c.heartbeat
-	if !c.inTransaction() || c.lost || c.tx.readOnly {
+	if !c.inTransaction() || c.lost || c.tx.readOnly && !c.tx.blocks {
 		h.stop()
 		return
 	}

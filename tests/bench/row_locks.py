@@ -24,7 +24,7 @@ DJANGO = Operation("Django's `select_for_update()` on one of 1,000 rows", [Step(
 #: By language and title: the options of the URL, and further arguments of the program.
 MODES = {
     "Go": {OURS: [""], f"`{CONCURRENT}`": [f"?{CONCURRENT}"], "`locking=true`": ["?locking=true"]},
-    "Django": {OURS: ["", "IMMEDIATE"], "`LOCKING`": ["", "LOCKING"]},
+    "Django": {OURS: ["", "serializable"], "`READ COMMITTED`": ["", "read committed"]},
 }
 POSTGRES_DRIVERS = {"Go": "pgxpool", "Django": "psycopg"}
 

@@ -84,6 +84,10 @@ def test_only_a_request_that_may_write_waits_for_a_writer(django, node, interfac
     assert responses.split() == [safe, "DatabaseLocked"] * 3 + ["DatabaseLocked"]
 
 
+def test_a_get_that_reads_and_then_writes_does_not_conflict(django, node):
+    django.run(PROGRAMS / "counting_page.py", url(node.start()))
+
+
 def test_iterator_outlasts_its_connection_to_the_node(django, node):
     """A node closes a stream that stalls. Here the node is killed instead, which needs no wait."""
     node.start().execute("CREATE TABLE shop_order (id INTEGER PRIMARY KEY)",

@@ -6,7 +6,7 @@ from conftest import PATIENCE
 from django_fixtures import django, url  # noqa: F401 (fixture)
 
 QUICK = "aggregation basic dates datetimes get_or_create transaction_hooks transactions"
-LOCKING = "get_or_create select_for_update transaction_hooks transactions"
+ROW_LOCKS = "get_or_create select_for_update transaction_hooks transactions"
 # Small groups, because each transaction copies the schema of all their models.
 OTHERS = [
     "aggregation_regress annotations bulk_create composite_pk custom_columns custom_lookups custom_managers custom_methods custom_pk",
@@ -41,7 +41,6 @@ EXCLUDED = {
     "it expects FOR UPDATE as a clause instead of a comment": "select_for_update.tests.SelectForUpdateTests.test_for_update_after_from",
     "it expects that select_for_update() does not lock an absent row":
         "get_or_create.tests.UpdateOrCreateTransactionTests.test_creation_in_transaction",
-    "it expects a list of modes without LOCKING": "backends.sqlite.tests.TestTransactionMode.test_invalid_transaction_mode",
     "it times Django's XML parser, without a database": "serializers.test_deserialization.TestDeserializer.test_crafted_xml_performance",
     "Django 5.2 fails it on Python 3.15, without a database":
         "admin_views.test_templatetags.AdminTemplateTagsTest.test_inclusion_admin_node_deferred_annotation",
@@ -51,14 +50,14 @@ EXCLUDED = {
 }
 
 
-@pytest.mark.parametrize("modules, mode", [
+@pytest.mark.parametrize("modules, level", [
     (QUICK, ""), *(pytest.param(group, "", marks=pytest.mark.soak) for group in OTHERS),
-    *(pytest.param(group, "LOCKING", marks=pytest.mark.soak) for group in (LOCKING, "aggregation basic dates datetimes", *OTHERS)),
+    *(pytest.param(group, "read_committed", marks=pytest.mark.soak) for group in (ROW_LOCKS, "aggregation basic dates datetimes", *OTHERS)),
 ], ids=lambda words: words.partition(" ")[0] or "default")
-def test_djangos_tests_pass(django, make_node, modules, mode):
+def test_djangos_tests_pass(django, make_node, modules, level):
     production, default, other = (make_node().start() for _ in range(3))
     report = django.run(django.tests / "runtests.py", "--settings=backend_suite_settings", "--noinput", "--parallel=1", *modules.split(),
-                        status=None, timeout=20 * PATIENCE, TRANSACTION_MODE=mode,
+                        status=None, timeout=20 * PATIENCE, ISOLATION_LEVEL=level,
                         PRODUCTION_URL=url(production), DEFAULT_URL=url(default), OTHER_URL=url(other))
     print(report)
     failed = set(re.findall(r"^(?:ERROR|FAIL|UNEXPECTED SUCCESS): \w+ \(([\w.]+)\)", report, re.M))

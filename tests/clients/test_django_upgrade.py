@@ -56,6 +56,6 @@ def test_no_transfer_is_lost_in_an_upgrade(cluster, brisk, tmp_path):
                 wait_upgraded(cluster)
             wait_transfers()
             cluster.leader().kill().start()
-    with working(ROOT, "LOCKING"):
+    with working(ROOT, "READ COMMITTED"):
         assert bank(ROOT, "migrate", "2").wait(PATIENCE) == 0
     assert bank(old_tree, "migrate", "-2").wait(PATIENCE) == 0

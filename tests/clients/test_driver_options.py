@@ -32,6 +32,7 @@ SENT = {
     "freshness_strict": {"freshness_strict": True},
     "foreign_keys": {"settings": "foreign_keys=1"},
     "immediate": {"begin": "BEGIN IMMEDIATE"},
+    "isolation_level": {"begin": "BEGIN ISOLATION LEVEL READ COMMITTED"},
     "locking": {"begin": "BEGIN LOCKING"},
     "concurrent": {"concurrent": True},
     "busy_timeout": {"busy_timeout_ms": 2000},
@@ -125,7 +126,8 @@ def test_defaults_and_examples_reach_the_node(transact, recorder):
     for name, changes in SENT.items():
         assert recorder.observe(transact, f"{name}={TABLE[name][1]}") == plain | changes, name
     for query, changes in {"busy_timeout=2000": SENT["busy_timeout"], "concurrent=on": SENT["concurrent"], "concurrent=1&concurrent=0": {},
-                           "immediate=1&locking=1": SENT["immediate"]}.items():
+                           "immediate=1&locking=1": SENT["immediate"], "immediate=0&isolation_level=read_committed": SENT["isolation_level"],
+                           **{f"{name}=1&isolation_level=read_committed": SENT[name] for name in ("immediate", "locking", "concurrent")}}.items():
         assert recorder.observe(transact, query) == plain | changes, query
     for login, query in ("app:p%40ss@", ""), ("app@", "password=p%40ss"), ("a:b@", "user=app&password=p%40ss"):
         assert recorder.observe(transact, query, login)["login"] == "app:p@ss"

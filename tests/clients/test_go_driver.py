@@ -45,6 +45,11 @@ def test_one_node(module, node, name):
     run(module, name, hosts(node.start()))
 
 
+@pytest.mark.parametrize("name", names_in("isolation_test.go"))
+def test_isolation_levels(module, node, name):
+    run(module, name, hosts(node.start()))
+
+
 @pytest.mark.parametrize("name", names_in("transport_test.go"))
 def test_mock_server(module, name):
     run(module, name, "")

@@ -74,3 +74,8 @@ def test_the_haproxy_recipe_serves_the_plain_client_after_a_kill(js, brisk, clus
         finally:
             proxy.kill()
     assert cluster.wait_same("SELECT name FROM items") == [["kept"]]
+
+
+def test_row_locks_and_read_committed_as_sql(js, node, monkeypatch):
+    monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{node.start().http}")
+    run("node", "row_locks.js")

@@ -1,9 +1,12 @@
 """Row locks through the Python client, SQLAlchemy and Django."""
+import re
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 import rqlited.sqlalchemy
 import sqlalchemy as sa
+from conftest import ROOT
 from django_fixtures import PROGRAMS, django, url  # noqa: F401 (fixture)
 
 LOCK_FIRST = "SELECT n FROM t WHERE id = 1 /* FOR UPDATE */"
@@ -51,17 +54,62 @@ def test_transact_retries_with_row_locks(connect, node):
 
 
 @pytest.mark.parametrize("stream", [False, True])
-def test_with_for_update_locks_its_rows(connect, node, stream):
+@pytest.mark.parametrize("option", ["", "locking=true", "isolation_level=read_committed"])
+def test_with_for_update_locks_its_rows(connect, node, stream, option):
     def lock(connection, key, **options):
         return connection.execute(sa.select(sa.text("n FROM t")).where(sa.column("id") == key).limit(1).with_for_update(**options)).all()
 
-    engine = sa.create_engine(url(node) + "?locking=true", poolclass=sa.NullPool).execution_options(stream_results=stream)
+    engine = sa.create_engine(f"{url(node)}?{option}", poolclass=sa.NullPool).execution_options(stream_results=stream)
     with engine.begin() as holder, engine.begin() as other:
         lock(holder, 1)
+        assert lock(other, 1, skip_locked=True) == []
         assert lock(other, 2, nowait=True) == [(0,)]
         with pytest.raises(sa.exc.OperationalError, match=r"\(NOWAIT\)"):
             lock(other, 1, nowait=True)
 
 
-def test_djangos_locking_mode(django, node):
+def test_for_update_opens_a_transaction_and_starts_heartbeats(connect, node):
+    with closing(rqlited.connect(url(node))) as db:
+        db.execute("SELECT '/* FOR UPDATE */' AS \"update\" /* for update of the cache */")
+        assert not db.in_transaction
+        for earlier in "", "BEGIN":
+            for clause in "FOR UPDATE", "/* FOR UPDATE SKIP LOCKED */":
+                if earlier:
+                    db.execute(earlier)
+                    db.execute("SELECT n FROM t WHERE id = 2").fetchall()
+                    assert not db._remote.lease_state()
+                db.execute("SELECT n FROM t WHERE id = 1 " + clause)
+                assert db._remote.lease_state() and db._remote.watched
+                with connect() as other, pytest.raises(rqlited.DatabaseLocked):
+                    other.execute(LOCK_FIRST)
+                db.commit()
+
+
+def test_sqlalchemy_sets_the_level_for_one_connection_and_the_pool_restores_it(connect, node):
+    def sees_later_commit(engine):
+        with engine.connect() as connection:
+            before = connection.scalar(sa.text("SELECT sum(n) FROM t"))
+            node.execute("UPDATE t SET n = n + 1")
+            return connection.scalar(sa.text("SELECT sum(n) FROM t")) > before
+
+    for query, default in ("", False), ("?isolation_level=read_committed", True):
+        engine = sa.create_engine(url(node) + query)
+        for level in "READ COMMITTED", "SERIALIZABLE", "REPEATABLE READ":
+            assert sees_later_commit(engine.execution_options(isolation_level=level)) == (level == "READ COMMITTED")
+            assert sees_later_commit(engine) == default
+        engine.dispose()
+
+
+def test_the_guides_job_queue(node, capsys):
+    guide = Path(ROOT, "docs/guides/transactions.md").read_text()
+    schema, worker, claim = re.findall(r"```\w+\n(.*?)```", guide.partition("## Example: a job queue")[2], re.S)[:3]
+    node.start().execute(schema, "INSERT INTO job (payload) VALUES ('a'), ('b'), ('c')")
+    with closing(rqlited.connect(url(node), autocommit=True)) as db:
+        assert db.execute(claim).fetchall() == [(1, "a")]
+    exec(worker.replace("rqlited://localhost:4001", url(node)) + "db.close()", {"rqlited": rqlited})
+    assert capsys.readouterr().out == "running b\nrunning c\n"
+    assert node.query("SELECT state FROM job ORDER BY id") == [["taken"], ["done"], ["done"]]
+
+
+def test_django_at_read_committed(django, node):
     django.run(PROGRAMS / "row_locks.py", url(node.start()))

@@ -112,9 +112,8 @@ class BaseConnection:
             await self._rollback()
 
     async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int) -> T:
-        # A holder of the lease ignores row locks, and would make other transactions conflict.
-        again = "BEGIN LOCKING" if self._options.locks_rows() else "BEGIN IMMEDIATE"
-        begin = again if self._options.takes_lease() or self._options.locking else "BEGIN CONCURRENT"
+        again = self._options.waiting_begin()
+        begin = again if self._options.takes_lease() or self._options.locks_rows() else "BEGIN CONCURRENT"
         for attempt in range(attempts - 1):
             try:
                 return await self._transact_once(work, begin)

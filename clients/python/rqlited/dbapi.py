@@ -34,7 +34,7 @@ class Connection(BaseConnection):
 
     @property
     def isolation_level(self) -> str | None:
-        """The kind of implicit BEGIN. Setting None commits, and disables it."""
+        """The level or kind of the next implicit BEGIN. Setting None commits, and disables it."""
         return self._options.isolation_level
 
     @isolation_level.setter

@@ -25,7 +25,7 @@ from ._vectors import Vector
 
 class _Compiler(SQLiteCompiler):
     def for_update_clause(self, select: Any, **_: Any) -> str:
-        return " " + _sql.for_update(select._for_update_arg.nowait)
+        return " " + _sql.for_update(select._for_update_arg.nowait, select._for_update_arg.skip_locked)
 
 
 class _ExecutionContext(SQLiteExecutionContext):
@@ -120,14 +120,16 @@ class Dialect(SQLiteDialect):
         return rqlited.sqlite_version_info
 
     def get_isolation_level_values(self, dbapi_connection: Any) -> list[str]:
-        return ["SERIALIZABLE", "IMMEDIATE", "AUTOCOMMIT"]
+        return ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "IMMEDIATE", "AUTOCOMMIT"]
 
     def get_isolation_level(self, dbapi_connection: Any) -> str:
+        if dbapi_connection.isolation_level == _options.READ_COMMITTED:
+            return _options.READ_COMMITTED
         return "IMMEDIATE" if dbapi_connection.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
-        dbapi_connection.isolation_level = "IMMEDIATE" if level == "IMMEDIATE" else ""
+        dbapi_connection.isolation_level = level if level in ("IMMEDIATE", _options.READ_COMMITTED) else ""
 
     def detect_autocommit_setting(self, dbapi_connection: Any) -> bool:
         return dbapi_connection.autocommit is True

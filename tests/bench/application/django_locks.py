@@ -1,4 +1,4 @@
-"""One client of ../row_locks.py. Usage: django_locks.py DRIVER URL [TRANSACTION_MODE].
+"""One client of ../row_locks.py. Usage: django_locks.py DRIVER URL [ISOLATION_LEVEL].
 
 It reads jobs from standard input and prints a report for each, as main.py does. The tables are those of ../compare/bank.py.
 """
@@ -14,7 +14,7 @@ from django.conf import settings
 from django.db import OperationalError, models, transaction
 
 address = urlsplit(sys.argv[2])
-database: dict[str, Any] = {"ENGINE": "rqlited.django", "NAME": sys.argv[2], "OPTIONS": {"transaction_mode": sys.argv[-1]}}
+database: dict[str, Any] = {"ENGINE": "rqlited.django", "NAME": sys.argv[2], "OPTIONS": {"isolation_level": sys.argv[-1]}}
 if sys.argv[1] != "rqlited":
     database = {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "HOST": address.hostname, "PORT": address.port,
                 "USER": address.username, "PASSWORD": address.password, "OPTIONS": {"sslmode": "disable"}}

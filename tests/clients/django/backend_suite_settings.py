@@ -2,7 +2,7 @@
 import os
 
 DATABASES = {alias: {"ENGINE": "rqlited.django", "NAME": os.environ["PRODUCTION_URL"], "TEST": {"NAME": os.environ[variable]},
-                     "OPTIONS": {"transaction_mode": os.environ.get("TRANSACTION_MODE") or None}}
+                     "OPTIONS": {"isolation_level": os.environ["ISOLATION_LEVEL"]}}
              for alias, variable in (("default", "DEFAULT_URL"), ("other", "OTHER_URL"))}
 SECRET_KEY = "test"
 PASSWORD_HASHERS = ["django.contrib.auth.hashers.MD5PasswordHasher"]

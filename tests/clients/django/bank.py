@@ -14,7 +14,7 @@ from django.utils import timezone
 import rqlited
 
 url, command, argument = sys.argv[1:]
-options = {"transaction_mode": argument} if command == "work" else {}
+options = {"isolation_level" if argument == "READ COMMITTED" else "transaction_mode": argument} if command == "work" else {}
 settings.configure(DATABASES={"default": {"ENGINE": "rqlited.django", "NAME": url, "OPTIONS": options}}, TIME_ZONE="UTC")
 django.setup()
 MIGRATIONS = [

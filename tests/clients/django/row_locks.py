@@ -1,17 +1,21 @@
-"""Checks the transaction mode LOCKING beside a second client: row_locks.py URL"""
+"""Checks READ COMMITTED beside a second client: row_locks.py URL"""
 import sys
+import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import nullcontext
 
 import django
 import rqlited
 from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
 from django.db import IntegrityError, OperationalError, connection, connections, models, transaction
 from django.db.models import F
 
 URL = sys.argv.pop()
-DATABASE = {"ENGINE": "rqlited.django", "NAME": URL, "OPTIONS": {"transaction_mode": "LOCKING"}}
-settings.configure(DATABASES={"default": DATABASE, "impatient": DATABASE | {"NAME": URL + "?busy_timeout=1ms"}})
+DATABASE = {"ENGINE": "rqlited.django", "NAME": URL, "OPTIONS": {"isolation_level": "read committed"}}
+settings.configure(DATABASES={"default": DATABASE, "impatient": DATABASE | {"NAME": URL + "?busy_timeout=1ms"},
+                              "removed": DATABASE | {"OPTIONS": {"transaction_mode": "LOCKING"}}})
 django.setup()
 
 
@@ -31,7 +35,7 @@ class RowLocks(unittest.TestCase):
     def setUp(self):
         Account.objects.all().delete()
         Account.objects.bulk_create(Account(key) for key in (1, 2))
-        self.other = rqlited.connect(URL, locking=True, timeout=0)
+        self.other = rqlited.connect(URL, isolation_level="READ COMMITTED", timeout=0)
         self.addCleanup(self.other.close)
 
     def lock(self, key):
@@ -69,9 +73,9 @@ class RowLocks(unittest.TestCase):
             self.assert_stored(5, 5)
         self.assert_stored(6, 5)
 
-    def test_savepoints_undo_their_own_writes_whether_or_not_they_were_sent(self):
+    def test_savepoints_undo_their_own_writes(self):
         with transaction.atomic():
-            for _ in "early", "sent":
+            for _ in "first", "later":
                 with self.assertRaises(IntegrityError), transaction.atomic():
                     with transaction.atomic():
                         add(1)
@@ -107,16 +111,6 @@ class RowLocks(unittest.TestCase):
         self.other.rollback()
         self.assert_stored(0, 1)
 
-    def test_write_outside_a_block_is_applied_once_after_a_conflict(self):
-        def interfere(sql):
-            if sql == "COMMIT":
-                self.other.executescript("UPDATE bank_account SET n = n + 10")
-
-        connection.connection.set_trace_callback(interfere)
-        self.addCleanup(connection.connection.set_trace_callback, None)
-        self.assertEqual(connection.cursor().execute("UPDATE bank_account SET n = n + 1 WHERE id = 1 RETURNING n").fetchall(), [(11,)])
-        self.assert_stored(11, 10)
-
     def test_block_that_ignores_a_timeout_stores_nothing(self):
         self.lock(1)
         with self.assertRaises(OperationalError), transaction.atomic("impatient"):
@@ -127,12 +121,42 @@ class RowLocks(unittest.TestCase):
         self.other.rollback()
         self.assert_stored(0, 0)
 
-    def test_conflict_names_the_remedy(self):
-        with self.assertRaisesRegex(OperationalError, "transaction conflict.*select_for_update.*transaction_mode"), transaction.atomic():
-            Account.objects.select_for_update().get(pk=1)
-            add(2)
-            self.other.executescript("UPDATE bank_account SET n = 3 WHERE id = 1")
-        self.assert_stored(3, 0)
+    def test_skip_locked_also_where_a_library_sets_a_transaction_mode(self):
+        self.lock(1)
+        self.addCleanup(setattr, connection, "transaction_mode", connection.transaction_mode)
+        connection.transaction_mode = "EXCLUSIVE"
+        with transaction.atomic():
+            self.assertEqual(Account.objects.select_for_update(skip_locked=True).first().pk, 2)
+
+    def test_the_level_holds_with_autocommit_off(self):
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        for block in nullcontext, transaction.atomic:
+            with block():
+                add(1)
+                with self.other:
+                    self.other.execute("UPDATE bank_account SET n = n + 1 WHERE id = 2")
+                self.assertEqual(Account.objects.get(pk=2).n, 1 + (block is transaction.atomic))
+            transaction.rollback()
+        self.assert_stored(0, 2)
+
+    def test_blocks_that_insert_and_then_list_do_not_deadlock(self):
+        def work(key):
+            with transaction.atomic():
+                Account.objects.create(pk=key)
+                all_inserted.wait()
+                count = Account.objects.count()
+            connection.close()
+            return count
+
+        all_inserted = threading.Barrier(4, timeout=60)
+        with ThreadPoolExecutor(4) as pool:
+            self.assertEqual(min(pool.map(work, range(3, 7))), 3)
+        self.assertEqual(Account.objects.count(), 6)
+
+    def test_the_removed_mode_names_its_replacement(self):
+        with self.assertRaisesRegex(ImproperlyConfigured, '"isolation_level": "read committed"'):
+            connections["removed"].cursor()
 
 
 with connection.schema_editor() as editor:

@@ -686,11 +686,6 @@ public abstract class Capabilities extends SelfWrapper implements DatabaseMetaDa
   }
 
   @Override
-  public int getDefaultTransactionIsolation() {
-    return Connection.TRANSACTION_SERIALIZABLE;
-  }
-
-  @Override
   public int getResultSetHoldability() {
     return ResultSet.CLOSE_CURSORS_AT_COMMIT;
   }

@@ -45,6 +45,11 @@ public final class RqlitedDatabaseMetaData extends Capabilities {
     return connection.isReadOnly();
   }
 
+  @Override
+  public int getDefaultTransactionIsolation() {
+    return connection.defaultIsolation();
+  }
+
   /** Frameworks select their dialect by this name. */
   @Override
   public String getDatabaseProductName() {

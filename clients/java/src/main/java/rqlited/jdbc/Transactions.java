@@ -40,8 +40,8 @@ public final class Transactions {
   /**
    * Runs work in an optimistic transaction, commits, and returns its result. After a conflict, it
    * runs work again under the write lease, up to ten times in all. Any other failure is thrown
-   * after a rollback, so an unknown outcome is never repeated. With the option locking, every
-   * attempt takes row locks instead.
+   * after a rollback, so an unknown outcome is never repeated. With the option locking or at READ
+   * COMMITTED, every attempt is of that kind instead.
    */
   public static <T> T transact(Connection connection, Work<T> work) throws SQLException {
     Session session = connection.unwrap(RqlitedConnection.class).session;

@@ -41,6 +41,10 @@ public final class Config {
   final boolean readOnly;
   final boolean immediate;
   final boolean locking;
+
+  /** The options for the kinds of serializable transaction win over the level. */
+  public final boolean readCommitted;
+
   public final boolean mergeInserts;
   final boolean localReads;
   final boolean anyCluster;
@@ -85,6 +89,11 @@ public final class Config {
             | !choice(Option.TRANSACTION_MODE, "deferred", "immediate", "exclusive")
                 .equals("deferred");
     locking = flag(Option.LOCKING) && !immediate;
+    values.computeIfPresent(Option.ISOLATION_LEVEL, (_, level) -> level.replace(' ', '_'));
+    readCommitted =
+        choice(Option.ISOLATION_LEVEL, "serializable", "repeatable_read", "read_committed")
+                .equals("read_committed")
+            && !(immediate || locking || flagOrEnvironment(Option.CONCURRENT));
     mergeInserts = flag(Option.MERGE_INSERTS);
     localReads = flag(Option.LOCAL_READS);
     anyCluster = flagOrEnvironment(Option.ANY_CLUSTER);

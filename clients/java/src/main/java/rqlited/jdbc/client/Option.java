@@ -18,6 +18,7 @@ public enum Option {
   FRESHNESS_STRICT("false"),
   LOCAL_READS("false"),
   ANY_CLUSTER("false"),
+  ISOLATION_LEVEL("serializable"),
   IMMEDIATE("false"),
   CONCURRENT("false"),
   LOCKING("false"),

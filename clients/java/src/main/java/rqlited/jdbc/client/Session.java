@@ -24,6 +24,8 @@ public final class Session {
   private static final Command BEGIN = Command.of("BEGIN");
   private static final Command BEGIN_IMMEDIATE = Command.of("BEGIN IMMEDIATE");
   private static final Command BEGIN_LOCKING = Command.of("BEGIN LOCKING");
+  private static final Command BEGIN_READ_COMMITTED =
+      Command.of("BEGIN ISOLATION LEVEL READ COMMITTED");
   private static final Command COMMIT = Command.of("COMMIT");
   private static final Command ROLLBACK = Command.of("ROLLBACK");
 
@@ -83,12 +85,14 @@ public final class Session {
   private boolean tickScheduled;
   private long usedAtMs;
   private volatile boolean readOnly;
+  private volatile boolean readCommitted;
   private volatile int networkTimeoutMs;
   private volatile boolean closed;
 
   /** Connects, and checks the credentials. */
   public Session(Config config, long loginTimeoutMs) throws SQLException {
     this.config = config;
+    readCommitted = config.readCommitted;
     transport = new Transport(config);
     Reply reply = new Reply(this, new Cancellation(0, loginTimeoutMs), 0, 0);
     try {
@@ -134,13 +138,16 @@ public final class Session {
     if (restriction != null) {
       request.mergeFrom(restriction);
     }
-    if (locking == Locking.OPTIMISTIC) {
+    if (locking == Locking.OPTIMISTIC && !readCommitted) {
       request.setConcurrent(true);
     }
     Command begin = null;
     if (phase == Phase.PENDING) {
       begin = wantsLease() ? BEGIN_IMMEDIATE : wantsRowLocks() ? BEGIN_LOCKING : BEGIN;
       mayHoldLocks = begin != BEGIN;
+      if (readCommitted) {
+        begin = BEGIN_READ_COMMITTED;
+      }
     } else if (phase == Phase.SAVEPOINT && inTransaction() && wantsLease()) {
       request.setNeedsLease(commands.stream().noneMatch(each -> each.sql().mayCommit(true)));
     }
@@ -157,6 +164,7 @@ public final class Session {
   private boolean wantsLease() {
     return !isReadOnly()
         && !config.locking
+        && !readCommitted
         && (locking == Locking.CONFIGURED ? config.immediate : locking == Locking.LEASE);
   }
 
@@ -176,6 +184,18 @@ public final class Session {
               ? Writes.NONE
               : last.rollsBack() ? Writes.ROLLED_BACK_BY_SQL : Writes.COMMITTED_BY_SQL;
     }
+  }
+
+  /**
+   * Pools request READ COMMITTED for programs that rely on serializable transactions, so only a
+   * connection with that option gets it.
+   */
+  public void requestReadCommitted(boolean on) throws SQLException {
+    if (readCommitted && !on && inTransaction()) {
+      throw Errors.misuse(
+          "cannot raise the isolation level of an open transaction; commit or roll back first");
+    }
+    readCommitted = on && config.readCommitted;
   }
 
   public void setLocking(Locking locking) {
@@ -480,13 +500,17 @@ public final class Session {
     for (Command command : commands) {
       mayCommit |= command.sql().mayCommit(open);
       begins |= command.sql().mayBegin();
+      mayHoldLocks =
+          mayHoldLocks || (open && !command.sql().mayModify() && command.sql().mayLockRows());
     }
     mayHoldLocks |= begins;
     if (begin != null) {
       commands = new ArrayList<>(commands);
       commands.add(0, begin);
     }
-    Request request = new Request(options.setHeartbeat(open || begins).build(), commands);
+    // With this flag, an auto-commit write fails after busy_timeout, and overwrites no locked row.
+    options.setHeartbeat(open || begins || (mayCommit && config.readCommitted));
+    Request request = new Request(options.build(), commands);
     try {
       if (open || begins || mayCommit || state.getHasTemp()) {
         transport.deliver(request, reply, mayCommit);

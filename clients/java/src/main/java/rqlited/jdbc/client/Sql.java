@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.util.HashSet;
 import java.util.Locale;
 import java.util.Set;
+import java.util.regex.Pattern;
 
 /** What the driver must know about SQL without a round trip. The text is sent unchanged. */
 public final class Sql {
@@ -21,6 +22,7 @@ public final class Sql {
   }
 
   private static final int MAX_PARAMETERS = 250_000;
+  private static final Pattern FOR_UPDATE = Pattern.compile("(?i)FOR\\s+UPDATE");
 
   public final String text;
   private final byte[] encoded;
@@ -93,6 +95,11 @@ public final class Sql {
 
   boolean isSingle() {
     return statements == 1;
+  }
+
+  /** Whether it may have FOR UPDATE, as a clause or in a comment. */
+  boolean mayLockRows() {
+    return FOR_UPDATE.matcher(text).find();
   }
 
   boolean mayBegin() {
