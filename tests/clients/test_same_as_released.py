@@ -132,6 +132,9 @@ CORRECTED_RESULTS = [
     (r"SELECT 9e999", '{"results":[{"columns":["9e999"],"types":["real"],"values":[["Infinity"]]}]}', "the same"),
     (r"^/db/load.* '(INSERT INTO log.*)?': status$", "400", "a load that fails or is empty gets 400"),
     (r"^/db/load ''(: X-Rqlite-Served-By)?$", lambda _, new: new == "(missing)" or new.startswith("the body is empty"), "the same"),
+    (r"^(UPDATE|INSERT OR IGNORE|ALTER|CREATE|DROP|PRAGMA|ANALYZE|VACUUM)\b",
+     lambda old, new: new == "[]" and re.fullmatch(r"\[(\(0, '(last_insert_id|rows_affected)', '\d+'\)(, )?)+\]", old),
+     "over gRPC too, a statement that changes no row has no counters"),
     (r"^/debug/vars\.cmdline", "(missing)", "flags can hold secrets"),
 ]
 ORDINARY_CLIENTS = {

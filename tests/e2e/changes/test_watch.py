@@ -89,7 +89,7 @@ def test_what_makes_no_sense_is_refused(node, watch):
     for sql in "INSERT INTO t VALUES(1) RETURNING a", "SELECT 1; DROP TABLE t":
         assert watch(node, sql).next() == "attempt to change database via query operation"
     assert node.one("SELECT count(*) FROM t") == 0
-    assert watch(node, "SELECT 9e999").next() ["values"] == [["Infinity"]]
+    assert watch(node, "SELECT 9e999").next() == [["Infinity"]]
 
 
 def test_many_watchers_cost_one_evaluation_and_other_tables_none(node, watch):
