@@ -72,9 +72,10 @@ def compare(node, plain, path, statements):
 def test_random_statements_give_the_same(node, plain, seed):
     node.start()
     generator = Still(random.Random(seed), listed(node)[0])
-    compare(node, plain, "/db/request", [generator.still(s) for s in BASE])
+    compare(node, plain, "/db/request", ["CREATE TABLE rounds(n)", *(generator.still(s) for s in BASE)])
     for _ in range(ROUNDS):
-        statements = [generator.string() for _ in range(30)]
+        # A request must set last_insert_rowid() and changes() before it uses them.
+        statements = ["INSERT INTO rounds VALUES(1)", *(generator.string() for _ in range(30))]
         compare(node, plain, "/db/request", statements)
         reads = ["SELECT count(*) FROM log"] + [s for s in statements if s.startswith("SELECT") and "last_insert_rowid" not in s]
         compare(node, plain, "/db/query", reads)
