@@ -107,3 +107,30 @@ def test_after_the_busy_timeout_it_is_applied_anyway(node):
     node.execute(DOUBLE)
     assert holder.error("COMMIT").startswith("transaction conflict")
     assert node.one(read(1)) == 20 and locks(node)["timeouts"] == 1
+
+
+@pytest.mark.exhaustive
+def test_waiting_writes_go_to_the_next_leader_in_their_order(cluster, pool):
+    cluster.start(3, *CALM, *PATIENT)
+    leader = cluster.leader()
+    Connection(leader).run(SCHEMA)
+    begin(leader, read(1) + " FOR UPDATE")
+    first = pool.submit(leader.execute, add(1))
+    wait_waiters(leader)
+    second = pool.submit(leader.execute, DOUBLE)
+    wait_until(lambda: sum(item.get("waiting_for") == "lock" for item in leader.get("/db/activity").json["activity"]) == 2, "both writes")
+    assert leader.post("/leader?wait=true", "").status == 200
+    first.result()
+    second.result()
+    assert leader.one(read(1)) == 22
+
+
+@pytest.mark.soak
+def test_a_stopping_node_fails_its_waiting_writes(db, pool):
+    begin(db, add(1))
+    waiting = [pool.submit(db.post, "/db/execute", [DOUBLE]) for _ in range(3)]
+    wait_waiters(db)
+    db.stop()
+    assert all(each.exception() or each.result().status in (200, 503) for each in waiting)
+    applied = sum(not each.exception() and "rows_affected" in each.result().text for each in waiting)
+    assert db.start().one(read(1)) == 10 * 2 ** applied

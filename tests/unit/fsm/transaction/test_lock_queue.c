@@ -63,7 +63,8 @@ static struct footprint_access update(uint64_t key)
 static enum lock_result acquire_all(struct lock_owner *o, const struct footprint *f,
                                     bool nowait)
 {
-    const struct lock_request request = {f, base, now_ms + WAIT_MS, nowait};
+    const struct lock_request request = {
+        .footprint = f, .base = base, .until_ms = now_ms + WAIT_MS, .nowait = nowait};
 
     drain();
     lock_queue_enter(o);
