@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 from collections import Counter
 from contextlib import ExitStack
 from pathlib import Path
@@ -37,25 +38,28 @@ def options(cluster, brisk, directory):
 
 
 class Workers(ExitStack):
-    """Three processes of a command, which append to one log."""
+    """Three processes of a command, each with its own log."""
 
     def __init__(self, cluster, directory, command, restart=False):
         super().__init__()
-        self.cluster, self.log, self.command, self.restart = cluster, directory / "log", command, restart
+        self.cluster, self.directory, self.command, self.restart = cluster, directory, command, restart
         self.processes = [self.start() for _ in range(3)]
 
     def start(self):
-        with self.log.open("a") as log:
+        with tempfile.NamedTemporaryFile(dir=self.directory, suffix=".log", delete=False) as log:
             process = self.enter_context(subprocess.Popen(self.command, stdout=log, stderr=log, preexec_fn=die_with_us))
         self.callback(process.kill)
         return process
 
+    def output(self):
+        return "\n".join(path.read_text().rpartition("\n")[0] for path in self.directory.glob("*.log"))
+
     def numbers(self, event):
-        return Counter(map(int, re.findall(rf"^{event} (\d+)", self.log.read_text(), re.M)))
+        return Counter(map(int, re.findall(rf"^{event} (\d+)", self.output(), re.M)))
 
     def wait_done(self, count):
         def is_reached():
-            assert self.restart or all(process.poll() is None for process in self.processes), self.log.read_text()[-3000:]
+            assert self.restart or all(process.poll() is None for process in self.processes), self.output()[-3000:]
             self.processes = [process if process.poll() is None else self.start() for process in self.processes]
             return len(self.numbers("done")) >= count
         wait_until(is_reached, f"{count} finished transactions", pause=0.02)
@@ -67,7 +71,7 @@ class Workers(ExitStack):
             self.cluster.leader().kill().start()
         self.wait_done(goal(KILLS + 1))
         # Row locks leave only the change of leader as a cause of failure.
-        assert not re.search("deadlock|has changed|database is locked", self.log.read_text()), self.log.read_text()[-3000:]
+        assert not re.search("deadlock|has changed|database is locked", self.output()), self.output()[-3000:]
 
 
 def share_of_jobs(kill):

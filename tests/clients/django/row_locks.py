@@ -101,6 +101,13 @@ class RowLocks(unittest.TestCase):
         self.other.rollback()
         self.assert_stored(0, 2)
 
+    def test_raw_query_outside_a_block_respects_row_locks(self):
+        self.lock(1)
+        with self.assertRaisesRegex(OperationalError, "NOWAIT"):
+            connection.cursor().execute("SELECT id FROM bank_account FOR UPDATE NOWAIT")
+        self.assertEqual(connection.cursor().execute("SELECT id FROM bank_account FOR UPDATE SKIP LOCKED").fetchall(), [(2,)])
+        self.lock(2)
+
     def test_writes_outside_a_block_wait_for_row_locks(self):
         self.lock(1)
         with self.assertRaisesRegex(OperationalError, "database is locked"):
