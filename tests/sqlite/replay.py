@@ -10,6 +10,7 @@ from unmodified_sqlite import Control, contents
 Difference = collections.namedtuple("Difference", "database statement kind sql want got")
 VARIES = re.compile(r"'now'|current_(time|date)|random|\b(date|time|datetime|julianday|unixepoch)\(\)|dbstat", re.I)
 SETS_ENCODING = re.compile(r"PRAGMA\s+ENCODING\s*=")
+SETS_FOR_REQUEST = re.compile(r"PRAGMA\s+(?:\w+\.)?(IGNORE_CHECK_CONSTRAINTS|LEGACY_ALTER_TABLE|RECURSIVE_TRIGGERS|REVERSE_UNORDERED_SELECTS|AUTOMATIC_INDEX)\s*[=(]")
 STATEMENTS_PER_CHECK, STATEMENTS_PER_REQUEST = 300, 40
 
 
@@ -114,20 +115,26 @@ class Replay:
 
 
 class JsonReplay(Replay):
-    """One request for each statement, each transaction, or each run of SELECTs or of INSERTs."""
+    """One request for each statement, each transaction, or each run of SELECTs or of INSERTs.
+
+    Settings that end with their request are sent again at the start of each."""
 
     def __init__(self, *args):
         super().__init__(*args)
-        self.pending = []
+        self.pending, self.settings = [], {}
         self.http.request([("PRAGMA foreign_keys=OFF", [])])  # a load leaves them on
 
     def flush(self):
         if not self.pending:
             return
-        results, current = self.http.request([item[1:3] for item in self.pending]), self.position
+        before, current = [(sql, []) for sql in self.settings.values()], self.position
+        after = [("SELECT 1", [])] if SETS_FOR_REQUEST.match(head(self.pending[-1][1])) else []
+        results = self.http.request([*before, *(item[1:3] for item in self.pending), *after])[len(before):]
         for (position, sql, _, want), got in zip(self.pending, results, strict=False):
             self.position = position
             self.compare(sql, want, got)
+            if "error" not in want and (setting := SETS_FOR_REQUEST.match(head(sql))):
+                self.settings[setting[1]] = sql
         self.pending, self.position = [], current
 
     def execute(self, sql, values):
