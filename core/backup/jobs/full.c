@@ -31,8 +31,8 @@ struct full {
     char name[STORE_NAME_MAX + 1];   /* of the object that has the round's index, */
     struct full_object last;         /* and which that is */
     char newest[STORE_NAME_MAX + 1]; /* timestamped name that was listed or uploaded */
-    bool has_kept_for_stop;
-    bool tried; /* to upload, in this process */
+    bool has_kept_for_stop;          /* PATH.before-stop has the last scheduled backup */
+    bool tried;                      /* to upload, in this process */
 };
 
 static uint64_t full_sum(uint64_t size, uint32_t crc)
@@ -233,9 +233,23 @@ static bool full_is_ours(struct uploader_round *r, const struct full *f, uint64_
            uploads_has(&known, sum);
 }
 
+/* Stands among the known sums while no scheduled round has seen the object that a stop uploaded. */
+static uint64_t full_stop_mark(uint64_t sum)
+{
+    return ~sum;
+}
+
+static bool full_is_from_stop(struct uploader_round *r, uint64_t sum)
+{
+    struct uploads known;
+
+    past_uploads(node_past(r->chore->node), &known);
+    return uploads_has(&known, full_stop_mark(sum));
+}
+
 /* Before the upload: whoever leads next knows the object, whether that has come about or not. */
-static enum err full_announce(struct uploader_round *r, uint64_t there, uint64_t next,
-                              struct why *why)
+static enum err full_announce(struct uploader_round *r, const struct full *f,
+                              uint64_t there, uint64_t next, struct why *why)
 {
     struct chore_request q = {.query = {.request = NULL}};
     uint8_t bytes[UPLOADS_BYTES];
@@ -243,7 +257,10 @@ static enum err full_announce(struct uploader_round *r, uint64_t there, uint64_t
     enum err e;
 
     past_uploads(node_past(r->chore->node), &known);
+    for (int i = 0; i < UPLOADS_KEPT; i++)
+        if (known.sums[i] == full_stop_mark(next)) known.sums[i] = 0;
     uploads_add(&known, there);
+    if (f->has_kept_for_stop) uploads_add(&known, full_stop_mark(next));
     uploads_add(&known, next);
     uploads_encode(bytes, &known);
     q.query.write.request = blob_copy(bytes, sizeof bytes);
@@ -315,7 +332,8 @@ static enum err full_set_aside(struct uploader_round *r, const struct aside *a,
     return full_keep_locally(r, a, why);
 }
 
-/* An operator who stops the node after a mistake needs the backup from before it. */
+/* An operator who stops the node after a mistake needs the last scheduled backup, also after
+ * further stops. */
 static enum err full_keep_for_stop(struct uploader_round *r, struct full *f,
                                    const struct aside *a, struct why *why)
 {
@@ -324,12 +342,14 @@ static enum err full_keep_for_stop(struct uploader_round *r, struct full *f,
 
     snprintf(name, sizeof name, "%.1000s.before-stop", r->config->name);
     store_where(r->store, name, where);
-    const enum err e = store_put(r->store, &put, why);
+    const enum err e = full_is_from_stop(r, full_sum(a->file.size, a->crc))
+                           ? ERR_OK
+                           : store_put(r->store, &put, why);
 
     if (e) return e;
     f->has_kept_for_stop = true;
-    logger_info(r->chore->logger, "uploader",
-                "the backup from before this stop is kept as %s", where);
+    logger_info(r->chore->logger, "uploader", "the last scheduled backup is kept as %s",
+                where);
     return ERR_OK;
 }
 
@@ -433,7 +453,7 @@ static enum err full_upload(struct uploader_round *r, struct full *f,
     if (!e) e = full_make_way(r, f, &there, &version, why);
     if (!e && full_replaces(r)) {
         if (as_is) e = full_sum_copy(r, copy, &made.sum, why);
-        if (!e) e = full_announce(r, there.sum, made.sum, why);
+        if (!e) e = full_announce(r, f, there.sum, made.sum, why);
     }
     if (!e) e = full_name(r, f, name, why);
     if (e) return e;
@@ -473,10 +493,13 @@ static enum err full_back_up(struct uploader_round *r, struct full *f, uint64_t 
     full_id(id, index, r->config->store.keys);
     if (!e) e = full_copy(r, &copy, why);
     if (e) return e;
-    if (!f->tried && full_is_there(r, f, &copy))
+    if (!f->tried && full_is_there(r, f, &copy)) {
         metrics_add(r->chore->metrics, METRIC_uploader_num_uploads_skipped_id, 1);
-    else
+        if (!r->is_final && full_is_from_stop(r, f->last.sum))
+            e = full_announce(r, f, 0, f->last.sum, why);
+    } else {
         e = full_upload(r, f, &copy, why);
+    }
     f->tried = true;
     readable_close(full_content(&copy));
     if (!e) r->index = index;

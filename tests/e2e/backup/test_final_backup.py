@@ -35,8 +35,14 @@ def stop_after_a_mistake(node, config, s3, **options):  # noqa: F811
 def test_a_stop_keeps_the_backup_that_it_replaces(s3, config, node, directory):  # noqa: F811
     assert "before-stop" in stop_after_a_mistake(node, config, s3)
     assert values_in(s3.get(), directory) == []
-    node.start("-auto-backup", config(s3, interval="1h")).stop()  # without a write
+    for value in 1, 2:
+        fill(node.start("-auto-backup", config(s3, interval="1h")), value)
+        node.stop()
     assert values_in(s3.get(s3.name + ".before-stop"), directory) == ["precious"]
+    wait_backed_up(node.start("-auto-backup", config(s3)))  # a scheduled round finds nothing new
+    node.stop().start("-auto-backup", config(s3, interval="1h")).execute("DELETE FROM t")
+    node.stop()
+    assert values_in(s3.get(s3.name + ".before-stop"), directory) == [1, 2]
 
 
 @pytest.mark.exhaustive
