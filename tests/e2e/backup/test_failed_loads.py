@@ -16,7 +16,7 @@ def test_a_failed_text_gets_400_with_its_error_on_every_node(cluster):
         for name, text in FAILING.items():
             response = node.post("/db/load", text)
             assert response.status == 400 and (response.json.get("error") or response.json["results"][-1]["error"]), (name, response)
-        for empty in b"", gzip.compress(b""):
+        for empty in b"", gzip.compress(b""), b"\n", b"-- a dump\n/* of a database */\n":
             response = node.post("/db/load", empty)
             assert response.status == 400 and "empty" in response.text
         assert node.post("/db/load", "DROP TABLE a;").status == 200
@@ -37,8 +37,9 @@ def test_an_export_of_d1_without_its_schema_is_atomic(node):
     counts = "SELECT (SELECT count(*) FROM bill), (SELECT count(*) FROM line)"
     response = node.post("/db/load", D1 % 8)
     assert response.status == 400 and "FOREIGN KEY constraint failed" in response.text
+    assert node.post("/db/load", D1 % 8 + "-- done\nPRAGMA defer_foreign_keys=off;").status == 400
     assert node.query(counts) == [[0, 0]]
-    assert node.post("/db/load", "\ufeff-- an export\n" + D1 % 7).status == 200
+    assert node.post("/db/load", "\ufeff-- an export\n" + D1 % 7 + "PRAGMA defer_foreign_keys=off").status == 200
     assert node.query(counts) == [[2, 1]]
     for rest in "VACUUM;", "PRAGMA foreign_keys=OFF; INSERT INTO line VALUES(2,9);", "BEGIN; DELETE FROM line; COMMIT;":
         assert node.post("/db/load", "PRAGMA defer_foreign_keys=ON; DELETE FROM line; " + rest).status == 200, rest
