@@ -445,3 +445,11 @@ def test_forbidden_rows_change_only_as_the_triggers_say(cluster, tmp_path, round
                     plain.execute(without_clause)
                 assert "not authorized" not in app.post("/db/execute", request).text, request
                 assert app.node.query(rows) == [list(row) for row in plain.execute(rows)], (schema, request)
+
+
+def test_a_failed_row_undoes_its_before_triggers_write_to_a_forbidden_table(cluster, tmp_path):
+    app = User(start(cluster, tmp_path, {"app": ["query:app_*", "execute:app_*"]}), "app")
+    app.node.execute("CREATE TABLE credit AS SELECT 100 AS n", "CREATE TABLE app_order(id INTEGER PRIMARY KEY, v)", "INSERT INTO app_order VALUES(1, 5)",
+                     "CREATE TRIGGER debit BEFORE INSERT ON app_order BEGIN UPDATE credit SET n = n + new.v; END")
+    assert "UNIQUE" in app.post("/db/execute", ["INSERT OR FAIL INTO app_order VALUES(1, 7)"]).text
+    assert app.node.one("SELECT n FROM credit") == 100

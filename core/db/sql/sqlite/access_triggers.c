@@ -46,9 +46,9 @@ static u8 access_step_clause(Parse *parse, const TriggerStep *step, int inherite
     return inherited == OE_Default ? step->orconf : (u8)inherited;
 }
 
-static void access_abort_instead_of_fail(Parse *parse, SubProgram *program)
+static void access_abort_instead_of_fail(Parse *parse, Op *ops, int count)
 {
-    for (Op *op = program->aOp; op < program->aOp + program->nOp; op++) {
+    for (Op *op = ops; op < ops + count; op++) {
         if ((op->opcode == OP_Halt || op->opcode == OP_HaltIfNull) && op->p2 == OE_Fail)
             op->p2 = OE_Abort;
         if (op->opcode == OP_VUpdate && op->p5 == OE_Fail) op->p5 = OE_Abort;
@@ -76,7 +76,10 @@ static void access_finish_triggers(Parse *parse)
 
         if (is_own ||
             (p->orconf == OE_Fail && access_permits(parse, ACCESS_EXECUTE, table)))
-            access_abort_instead_of_fail(parse, p->pProgram);
+            access_abort_instead_of_fail(parse, p->pProgram->aOp, p->pProgram->nOp);
+        /* The user's own row is checked after such a trigger has written. */
+        if (!is_own && trigger->tr_tm == TRIGGER_BEFORE && !IsView(table))
+            access_abort_instead_of_fail(parse, parse->pVdbe->aOp, parse->pVdbe->nOp);
         /* A TEMP trigger runs before those of main. */
         if (is_own && trigger->tr_tm == TRIGGER_AFTER &&
             !access_permits(parse, ACCESS_SCHEMA, table))

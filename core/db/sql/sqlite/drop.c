@@ -11,11 +11,12 @@
 /* A foreign key whose parent was dropped or renamed in the open transaction. */
 struct drop_key {
     struct drop_key *next; /* older */
-    i64 settled; /* orphans that are counted already, or that were there before */
+    i64 settled;       /* orphans that are counted already, or that were there before */
+    bool lacks_column; /* the parent has returned without one, so nothing was counted */
     char name[];
 };
 
-enum drop_event { DROP_DROPPED, DROP_RENAMED, DROP_RETURNED };
+enum drop_event { DROP_DROPPED, DROP_RENAMED, DROP_RETURNED, DROP_COLUMN_RENAMED };
 
 void drop_keep_children(sqlite3 *db, bool on)
 {
@@ -58,9 +59,9 @@ static char *drop_key_name(const char *schema, const FKey *key, const char *chil
     return sqlite3_mprintf("%Q %Q %Q %d", schema, key->zTo, child, drop_key_id(key));
 }
 
-static const struct drop_key *drop_find_note(const sqlite3 *db, const char *name)
+static struct drop_key *drop_find_note(const sqlite3 *db, const char *name)
 {
-    const struct drop_key *noted = db->dropped_keys;
+    struct drop_key *noted = db->dropped_keys;
 
     while (noted && sqlite3StrICmp(noted->name, name) != 0) noted = noted->next;
     return noted;
@@ -171,15 +172,17 @@ static int drop_note_key(sqlite3 *db, const char *schema, Table *parent, FKey *k
 }
 
 static int drop_recount_key(sqlite3 *db, const char *schema, Table *parent,
-                            const FKey *key, const char *name)
+                            const FKey *key, const char *name, enum drop_event event)
 {
-    const struct drop_key *noted = drop_find_note(db, name);
+    struct drop_key *noted = drop_find_note(db, name);
     i64 *violations = key->isDeferred ? &db->nDeferredCons : &db->nDeferredImmCons;
     i64 orphans;
 
     if (!noted || (!key->isDeferred && !(db->flags & SQLITE_DeferFKs))) return SQLITE_OK;
+    if (event == DROP_COLUMN_RENAMED && !noted->lacks_column) return SQLITE_OK;
     int rc = drop_count(db, schema, parent, key, false, &orphans);
 
+    noted->lacks_column = rc == SQLITE_ERROR;
     if (rc == SQLITE_OK) *violations = MAX(0, *violations + orphans - noted->settled);
     return rc;
 }
@@ -201,8 +204,8 @@ static void drop_on_event(sqlite3_context *context, int argc, sqlite3_value **ar
 
         if (!name)
             rc = SQLITE_NOMEM;
-        else if (event == DROP_RETURNED)
-            rc = drop_recount_key(db, in->zDbSName, parent, key, name);
+        else if (event >= DROP_RETURNED)
+            rc = drop_recount_key(db, in->zDbSName, parent, key, name, event);
         else
             rc = drop_note_key(db, in->zDbSName, parent, key, name, event);
         sqlite3_free(name);
@@ -223,7 +226,7 @@ static void drop_code_event(Parse *parse, Schema *schema, const char *parent,
 
     if (db->autoCommit || db->init.busy || parse->nErr ||
         parse->eParseMode != PARSE_MODE_NORMAL || !(db->flags & SQLITE_ForeignKeys) ||
-        !(event == DROP_RETURNED ? db->dropped_keys != NULL : db->keeps_children) ||
+        !(event >= DROP_RETURNED ? db->dropped_keys != NULL : db->keeps_children) ||
         !sqlite3HashFind(&schema->fkeyHash, parent))
         return;
     Vdbe *v = sqlite3GetVdbe(parse);
@@ -264,6 +267,11 @@ static void drop_after_rename(Parse *parse, const Table *child, const char *new_
         sqlite3_free(from);
         sqlite3_free(to);
     }
+}
+
+static void drop_after_column(Parse *parse, const Table *table)
+{
+    drop_code_event(parse, table->pSchema, table->zName, DROP_COLUMN_RENAMED);
 }
 
 static void drop_after_naming(Parse *parse, const Table *table, const char *name)
