@@ -145,7 +145,7 @@ bool release_is_storage_pragma(const char *name)
         "wal_checkpoint");
 }
 
-enum release_pragma release_grade_pragma(const char *name, bool has_value)
+enum release_pragma release_grade_pragma(const char *name, const char *value)
 {
     static const char any_form[] =
         "analysis_limit application_id defer_foreign_keys foreign_key_check "
@@ -160,15 +160,21 @@ enum release_pragma release_grade_pragma(const char *name, bool has_value)
         "page_size pragma_list query_only read_uncommitted recursive_triggers "
         "schema_version secure_delete short_column_names soft_heap_limit synchronous "
         "temp_store threads trusted_schema wal_autocheckpoint";
+    static const char off_by_default[] =
+        "case_sensitive_like ignore_check_constraints legacy_alter_table query_only "
+        "recursive_triggers reverse_unordered_selects writable_schema";
     const struct token t = {name, strlen(name)};
 
-    if (release_is_one_of(t, any_form) ||
-        (!has_value && release_is_one_of(t, without_value)))
-        return RELEASE_PRAGMA_ACCEPTED;
-    return !has_value || release_is_storage_pragma(name) ||
-                   release_is_one_of(t, "optimize temp_store")
-               ? RELEASE_PRAGMA_HARMLESS
-               : RELEASE_PRAGMA_DOUBTFUL;
+    if (release_is_one_of(t, any_form))
+        return value ? RELEASE_PRAGMA_ACCEPTED : RELEASE_PRAGMA_QUERY;
+    if (!value)
+        return release_is_one_of(t, without_value) ? RELEASE_PRAGMA_QUERY
+                                                   : RELEASE_PRAGMA_HARMLESS;
+    return release_is_one_of(t, off_by_default) &&
+                   !release_is_one_of((struct token){value, strlen(value)},
+                                      "0 false no off")
+               ? RELEASE_PRAGMA_LASTING
+               : RELEASE_PRAGMA_HARMLESS;
 }
 
 enum { LEVELS = 64, OLD_MAX_ARGUMENTS = 127 };

@@ -34,11 +34,13 @@ bool release_begins_with(const char *sql, const char *keyword);
 /* Since v10.11.2, rqlite rejects most PRAGMAs after it has logged them. */
 enum release_pragma {
     RELEASE_PRAGMA_ACCEPTED,
+    RELEASE_PRAGMA_QUERY,    /* accepted, and without effect */
     RELEASE_PRAGMA_HARMLESS, /* may have been rejected, but changes no data */
-    RELEASE_PRAGMA_DOUBTFUL
+    RELEASE_PRAGMA_LASTING   /* may have been rejected, and changes later writes */
 };
 
-enum release_pragma release_grade_pragma(const char *name, bool has_value);
+/* value is NULL if the PRAGMA has none. */
+enum release_pragma release_grade_pragma(const char *name, const char *value);
 
 /* Does this PRAGMA only concern how the file is accessed? */
 bool release_is_storage_pragma(const char *name);

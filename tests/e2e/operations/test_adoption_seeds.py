@@ -107,15 +107,32 @@ def test_requests_fail_as_in_recent_releases(node):
 @pytest.mark.exhaustive
 def test_the_pragmas_of_a_drivers_connect_cause_no_refusal(node):
     write_log(node, V10, TABLE, seeded("PRAGMA busy_timeout=5000", "PRAGMA journal_mode=WAL;", "PRAGMA temp_store=2", insert(1)),
-              seeded(f"PRAGMA foreign_keys=ON; PRAGMA page_size; {insert(2)}; PRAGMA synchronous=1"))
-    assert values(node) == [1, 2]
+              seeded(f"PRAGMA foreign_keys=ON; PRAGMA page_size; {insert(2)}; PRAGMA synchronous=1"),
+              seeded("PRAGMA legacy_alter_table=OFF; PRAGMA page_size=4096; -- wait", "PRAGMA max_page_count", insert(3), kind=UNIFIED),
+              seeded("PRAGMA busy_timeout=5000", "PRAGMA cache_size=-2000", more=ATOMIC), seeded("PRAGMA recursive_triggers=ON"))
+    assert values(node) == [1, 2, 3]
+
+
+@pytest.mark.exhaustive
+def test_a_setting_that_rqlite_may_have_rejected_needs_a_file_with_every_later_write(node):
+    table = "CREATE TABLE t(v CHECK(v > 0))"
+    write_log(node, V10, seeded(table), seeded("PRAGMA ignore_check_constraints=ON"), seeded(insert(1)), seeded(insert(-1)))
+    write_file(node, table, insert(1))
+    assert_refused(node, "a PRAGMA that v10.11.2 and later reject")
+
+
+@pytest.mark.exhaustive
+def test_a_complete_file_confirms_that_a_setting_had_no_effect(node):
+    write_log(node, V10, TABLE, seeded("PRAGMA query_only=ON"), seeded(insert(1)))
+    write_file(node, "CREATE TABLE t(v)", insert(1))
+    assert values(node) == [1]
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("entry", "reason"), [
     (seeded(insert(1), "PRAGMA busy_timeout=5000", more=ATOMIC), "a PRAGMA that"),
     (seeded(f"PRAGMA optimize; {insert(1)}"), "a PRAGMA that"),
-    (seeded("PRAGMA recursive_triggers=ON"), "a PRAGMA that"),
+    (seeded("PRAGMA recursive_triggers=ON", insert(1)), "a PRAGMA that"),
     (seeded(insert(1), seed=bytes(31)), "random seed has 31 bytes"),
     (seeded(insert(1), more=field(9, 1)), "unknown field 9"),
 ], ids=["transaction", "string", "setting", "seed", "field"])
