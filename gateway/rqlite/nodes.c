@@ -123,14 +123,13 @@ static void nodes_answer_step_down(struct api_call *a)
     http_respond(a->x, &r, NULL);
 }
 
-/* A list names no node, and rqlite reads a body only if it is declared as JSON. */
+/* A list names no node. */
 static bool nodes_may_ignore_body(const struct http_request *r)
 {
-    const char *type = http_header(r, "Content-Type");
     size_t first = 0;
 
     while (first + 1 < r->body.len && r->body.data[first] <= ' ') first++;
-    return r->body.data[first] == '[' || !type || strcmp(type, "application/json") != 0;
+    return r->body.data[first] == '[';
 }
 
 /* The node named in the body, NULL for any.  False: x is answered. */

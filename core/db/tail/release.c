@@ -46,6 +46,8 @@ static const char *const SHARED_ERRORS[] = {
     "qualified table names", "reserved for internal use", "row value misused",
     "should reference only one", "sub-select returns", "term out of range",
     "trigger cannot use variables", "unable to identify the object",
+    /* Full-text queries */
+    "malformed MATCH", "unable to use function", "unknown special query", "unterminated string",
     /* sqlite-vec */
     "Dimension mismatch",
 };

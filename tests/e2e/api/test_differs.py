@@ -455,7 +455,7 @@ def test_auth_all(node, directory):
 
 def test_admin_leader_stepdown_alone(ready):
     for body, status in ("", 500), ({"id": "nosuch"}, 404), ({"id": ready.id}, 500), ("{bad", 400):
-        response = ready.post("/leader?wait", body, headers={"Content-Type": "application/json"})
+        response = ready.post("/leader?wait", body, headers={"Content-Type": "application/x-www-form-urlencoded"})
         assert response.status == status and (response.text if status == 400 else response.json["error"]), body
         ready.execute("INSERT INTO foo(name) VALUES('a')")
     assert ready.one("SELECT count(*) FROM foo") == 4

@@ -23,7 +23,7 @@ def test_the_errors_parameter_overrides_the_flag(node, flags):
         v1 = {"error": message}
         v2 = v1 | {"error_v2": {"message": message, "sqlite": {"code": code & 0xFF, "extended_code": code}}}
         default = v1 if flags else v2
-        for query, expected in ("errors=v1", v1), ("errors=v2", v2), ("", default), ("errors=other", default):
+        for query, expected in ("errors=v1", v1), ("errors=V1", v1), ("errors=v2", v2), ("", default), ("errors=other", default):
             assert node.post(f"/db/{path}?{query}", [sql]).json["results"] == [expected], (path, query)
 
 

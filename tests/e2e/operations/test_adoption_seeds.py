@@ -98,6 +98,7 @@ def test_requests_fail_as_in_recent_releases(node):
     write_log(node, V10, TABLE,
               seeded(insert(1), "INSERT INTO missing VALUES(1)", kind=UNIFIED, more=ATOMIC),
               seeded(insert("?")),
+              seeded("CREATE VIRTUAL TABLE f USING fts5(a)", f'''DELETE FROM f WHERE f MATCH '"a'; {insert(1)}'''),
               seeded(f"ATTACH 'other.db' AS other; {insert(2)}", f"VACUUM INTO 'copy.db'; {insert(3)}", f"VACUUM; {insert(4)}"),
               seeded(insert(5)) + field(4, 1),  # marked to be skipped
               seeded(f"SELECT 1; {insert(6)}; {insert(7)}", kind=UNIFIED))
