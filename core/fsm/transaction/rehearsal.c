@@ -11,8 +11,8 @@
  * Thread: any; one reader thread at a time runs transactions_rehearse().
  */
 #include <stdlib.h>
+#include <string.h>
 
-#include "core/base/conn_settings.h"
 #include "core/base/grants.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/transaction/internal.h"
@@ -34,8 +34,6 @@ struct rehearsal {
     /* Under the lock. */
     struct list link;
     bool is_taken; /* it is being rehearsed, or waits for a lock */
-    bool
-        keeps_order; /* it may be queued or pipelined, so no later write of its user passes it */
 };
 
 /* --- the queue ---------------------------------------------------------------------- */
@@ -63,17 +61,13 @@ static void rehearsal_resume(struct request *c, void *owner)
 static struct rehearsal *rehearsal_take(struct rehearsals *all)
 {
     struct rehearsal *next = NULL;
-    uint64_t held_back = 0; /* a bit for each user; they may share one */
 
     pthread_mutex_lock(&all->lock);
     for (struct list *at = all->pending.next; at != &all->pending && !next;
          at = at->next) {
         struct rehearsal *r = LIST_ITEM(at, struct rehearsal, link);
-        const uint64_t user = UINT64_C(1)
-                              << request_user(request_root(&r->write->base)) % 64;
 
-        if (r->is_taken && r->keeps_order) held_back |= user;
-        if (!r->is_taken && !(held_back & user)) next = r;
+        if (!r->is_taken) next = r;
     }
     if (next) next->is_taken = true;
     all->scheduled = next;
@@ -144,30 +138,43 @@ struct rehearsal_run {
     bool has_hint;
 };
 
-/* False: no further statement can run. */
-static bool rehearsal_run_string(struct rehearsal_run *h, const struct db_stmt *in)
+/* A new object changes no locked row. A query matters only for the parameters that it uses up. */
+static bool rehearsal_needs(enum sql_verb verb, const struct db_stmt *in)
+{
+    if (verb == SQL_SELECT) return in->n_params > 0;
+    return (verb >= SQL_INSERT && verb <= SQL_ALTER && verb != SQL_CREATE) ||
+           (verb >= SQL_SAVEPOINT && verb <= SQL_ROLLBACK_TO);
+}
+
+/* The footprint becomes unbounded if the rest of the request cannot be rehearsed. */
+static void rehearsal_run_string(struct rehearsal_run *h, const struct db_stmt *in,
+                                 bool is_last)
 {
     const char *at = in->sql, *end = at + in->sql_len;
+    char *needed = arena_strndup(&h->arena, in->sql, in->sql_len);
+    struct db_stmt string = *in;
+    bool has_work = false;
     struct why why;
 
     h->footprint.for_update = sql_lock_hint(at, end);
     h->has_hint |= h->footprint.for_update;
-    for (size_t len; (len = sql_next_statement(&at, end)); at += len) {
+    h->footprint.unbounded |= !needed;
+    for (size_t len; needed && (len = sql_next_statement(&at, end)); at += len) {
         const enum sql_verb verb = sql_classify_verb(at, at + len).verb;
-        struct db_stmt piece = *in;
 
-        if (verb < SQL_INSERT || verb > SQL_ALTER) continue;
-        piece.sql = at + len == end ? at : arena_strndup(&h->arena, at, len);
-        piece.sql_len = len;
-        h->step.seed++;
-        const enum err e =
-            piece.sql ? private_run(h->db, &piece, &h->step, &h->run, &why) : ERR_TOO_BIG;
-
-        h->footprint.unbounded |= e == ERR_TOO_BIG || h->step.used >= h->run.max_steps;
-        if (e || h->footprint.unbounded) return false;
-        h->run.max_steps -= h->step.used;
+        if (rehearsal_needs(verb, in))
+            has_work |= verb != SQL_SELECT;
+        else
+            memset(needed + (at - in->sql), ' ', len);
     }
-    return true;
+    if (!has_work) return;
+    string.sql = needed;
+    h->step.seed++;
+    const enum err e = private_run(h->db, &string, &h->step, &h->run, &why);
+
+    h->footprint.unbounded |=
+        e == ERR_TOO_BIG || (e && !is_last) || h->step.used >= h->run.max_steps;
+    if (!h->footprint.unbounded) h->run.max_steps -= h->step.used;
 }
 
 /* What fails here is left to the log, which reports it. */
@@ -185,15 +192,15 @@ static void rehearsal_run(struct rehearsal *r, struct rehearsal_run *h, uint64_t
         .conn_settings = m->conn_settings,
         .counters = command_counters(m->counters, m->conn_settings)};
 
-    r->keeps_order = !(m->conn_settings & CONN_STATEFUL);
     if (private_begin(&h->db, ts->privates, h->run.reader, &ts->rehearsals.bytes, &start,
                       &why))
         return;
     h->run.grants = grants_of_field(m->grants);
     h->run.chooser = ids_begin(&r->ids, h->db, now_ms);
     footprint_record(&h->footprint);
-    for (size_t i = 0; i < command.statements.n; i++)
-        if (!rehearsal_run_string(h, &command.statements.stmts[i])) break;
+    for (size_t i = 0; i < command.statements.n && !h->footprint.unbounded; i++)
+        rehearsal_run_string(h, &command.statements.stmts[i],
+                             i + 1 == command.statements.n);
     footprint_record(NULL);
 }
 

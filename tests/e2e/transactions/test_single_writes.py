@@ -16,6 +16,10 @@ PROTOCOLS = {
     "request": lambda node: node.post("/db/request", [DOUBLE]),
     "queue": lambda node: node.post("/db/execute?queue&wait", [DOUBLE]),
     "script": lambda node: node.execute(f"BEGIN; {add(2)}; {DOUBLE}; COMMIT"),
+    "parameters": lambda node: node.execute(["SELECT ?; UPDATE t SET v = v WHERE id = ?; UPDATE t SET v = v * 2 WHERE id = ?", 3, 2, 1]),
+    "rollback": lambda node: node.post("/db/execute", ["INSERT OR ROLLBACK INTO t(id) VALUES(2)", DOUBLE]),
+    "savepoint": lambda node: node.execute("BEGIN", "SAVEPOINT s", "DELETE FROM t WHERE id = 3", "ROLLBACK TO s",
+                                           "UPDATE t SET v = v * 2 WHERE id = (SELECT id - 2 FROM t WHERE id = 3)", "COMMIT"),
     "connection": lambda node: Connection(node).run(DOUBLE),
     "whole transaction": lambda node: Connection(node).run("BEGIN", DOUBLE, "COMMIT"),
     "libsql": lambda node: hrana.Stream(node)(DOUBLE),
@@ -56,28 +60,27 @@ def test_holders_never_fail_beside_a_busy_writer(db, pool):
     assert db.one(read(1)) == 181
 
 
-def test_on_a_connection_only_writes_of_other_rows_pass_a_waiting_one(db, pool):
+def test_only_writes_of_other_rows_pass_a_waiting_one(db, pool):
     holder = begin(db, add(1))
-    first = pool.submit(Connection(db).run, "UPDATE t SET v = 1 WHERE id IN (1, 2)")
+    first = pool.submit(db.execute, "UPDATE t SET v = 1 WHERE id IN (1, 2)")
     wait_waiters(db)
     Connection(db).run(add(3))
-    second = pool.submit(Connection(db).run, "UPDATE t SET v = 2 WHERE id = 2")
+    db.execute("CREATE TABLE note(m)", "INSERT INTO note VALUES(1)", add(3))
+    second = pool.submit(db.execute, "UPDATE t SET v = 2 WHERE id = 2")
     wait_waiters(db, 2)
     holder.run("COMMIT")
     first.result()
     second.result()
-    assert db.query("SELECT v FROM t WHERE id < 4") == [[1], [2], [31]]
+    assert db.query("SELECT v FROM t WHERE id < 4") == [[1], [2], [32]]
 
 
-def test_plain_writes_keep_their_order(db, pool):
+def test_queued_writes_keep_their_order(db):
     holder = begin(db, add(1))
-    first = pool.submit(db.execute, add(1), "INSERT INTO tree_copy(v) VALUES('first')")
+    db.post("/db/execute?queue", [add(1), "INSERT INTO tree_copy(v) VALUES('first')"])
     wait_waiters(db)
-    second = pool.submit(db.execute, "INSERT INTO tree_copy(v) VALUES('second')")
-    wait_until(lambda: sum(item.get("waiting_for") == "lock" for item in db.get("/db/activity").json["activity"]) == 2, "both writes")
+    db.post("/db/execute?queue", ["INSERT INTO tree_copy(v) VALUES('second')"])
     holder.run("COMMIT")
-    first.result()
-    second.result()
+    db.post("/db/execute?queue&wait", [])
     assert db.query("SELECT v FROM tree_copy ORDER BY id") == [["first"], ["second"]]
 
 

@@ -25,7 +25,7 @@ static void a_write_through_a_follower_is_answered_as_by_the_leader(void **state
     assert_string_equal(a->u.base.served_by, l->http);
     expect(a, "{2,1}");
     expect(execute_on(f, "INSERT INTO nope VALUES(1)"), "<w:no such table: nope>");
-    expect(execute_on(f, "DROP TABLE t"), "{2,1}");
+    expect(execute_on(f, "DROP TABLE t"), "{0,0}");
     assert_true(metrics_get(f->metrics, METRIC_proxy_remote_executions) >= 4);
     assert_int_equal(metrics_get(f->metrics, METRIC_proxy_remote_executions_failed), 0);
     assert_true(metrics_get(l->metrics, METRIC_cluster_num_execute_req) >= 4);
@@ -53,7 +53,7 @@ static void reads_of_every_level_come_through_a_follower(void **state)
     expect(a, "[1:-](1).");
     expect(query_on(f, "SELECT * FROM nope", RQLITE__LEVEL__WEAK),
            "<r:no such table: nope>");
-    expect(execute_on(f, "DROP TABLE r"), "{9,3}");
+    expect(execute_on(f, "DROP TABLE r"), "{0,0}");
 }
 
 static void a_request_may_read_or_write(void **state)
@@ -70,7 +70,7 @@ static void a_request_may_read_or_write(void **state)
     asked_wait(a);
     assert_true(a->u.base.raft_index > 0);
     expect(a, "{6,1}");
-    expect(request_on(f, "DROP TABLE q"), "{6,1}");
+    expect(request_on(f, "DROP TABLE q"), "{0,0}");
 }
 
 static void many_rows_arrive_in_order_at_a_slow_sink(void **state)

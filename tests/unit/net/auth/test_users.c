@@ -167,7 +167,8 @@ static void what_is_hardly_meant_is_told(void **state)
         {"[{\"username\":\"a\",\"perms\":[\"qurey\"]}]",
          "entry 1 grants the permission \"qurey\", which does not exist; there are all, "
          "join, join-read-only, join-read-replica, remove, execute, query, changes, "
-         "status, ready, backup, load, snapshot, leader-ops, ui, promote, demote"},
+         "status, ready, backup, load, snapshot, leader-ops, ui, promote, demote, "
+         "optimize"},
         {"[{\"username\":\"*\"},{\"user\":\"b\",\"pass\":\"c\"}]",
          "entry 2 has no \"username\""},
         {"[{\"username\":\"a\",\"password\":\"p\"},{\"username\":\"a\",\"password\":"
