@@ -167,7 +167,6 @@ static enum err config_take_file(struct cdc_config *c, const char *path,
     if (!e) e = config_take_duration(&c->pause_ns, d, "transmit_min_backoff", why);
     if (!e) e = config_take_duration(&c->pause_max_ns, d, "transmit_max_backoff", why);
     c->form.blob_array = c->form.exact;
-    c->form.names_infinity = true;
     return e ? e : config_take_policy(c, d, why);
 }
 
@@ -175,6 +174,7 @@ enum err cdc_config_read(struct cdc_config *c, const char *value, struct logger 
                          struct why *why)
 {
     *c = (struct cdc_config){.service_id = "",
+                             .form.names_infinity = true,
                              .batch_size = 10,
                              .queue_bytes = 1 << 30,
                              .batch_delay_ns = 200 * MS,

@@ -160,7 +160,7 @@ def test_a_batch_waits_to_be_full(node, directory, endpoint):
 
 @pytest.mark.parametrize("exact, sent", [(False, b'{"a":"Infinity","b":"-Infinity"}'), (True, b'{"a":9e999,"b":-9e999}')], ids=["default", "exact"])
 def test_an_infinite_value_is_sent_as_rqlite_sends_it(node, directory, endpoint, exact, sent):
-    node.start(*configured(directory, endpoint.url, exact_values=exact)).execute("CREATE TABLE t(a, b)")
+    node.start(*configured(directory, endpoint.url, exact_values=True) if exact else ("-cdc-config", endpoint.url)).execute("CREATE TABLE t(a, b)")
     endpoint.wait_index(write(node, "INSERT INTO t VALUES(9e999, -9e999)"))
     assert sent in b"".join(endpoint.bodies)
 
