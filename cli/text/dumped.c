@@ -46,7 +46,8 @@ static bool dumped_ends_as_behind(const char *rest, size_t len)
 }
 
 /* Dumps of rqlite and of tools make the tables behind a virtual one, too: CREATE VIRTUAL
- * TABLE f, then CREATE TABLE 'f_data', which some drop before. */
+ * TABLE f, then CREATE TABLE 'f_data', which some drop before. Later versions of rqlite
+ * only refill them, and begin with DELETE FROM "f_data". */
 static bool dumped_makes_behind(const struct transaction *t)
 {
     const char *virtual = NULL, *name;
@@ -55,14 +56,18 @@ static bool dumped_makes_behind(const struct transaction *t)
     for (size_t i = 0; i < t->n; i++) {
         const char *at = t->statements[i];
 
-        if (!sqltext_skip(&at, "CREATE") && !sqltext_skip(&at, "DROP")) continue;
+        bool deletes = sqltext_skip(&at, "DELETE");
+
+        if (!deletes && !sqltext_skip(&at, "CREATE") && !sqltext_skip(&at, "DROP"))
+            continue;
         bool makes = sqltext_skip(&at, "VIRTUAL");
-        if (!sqltext_skip(&at, "TABLE")) continue;
+        if (!sqltext_skip(&at, deletes ? "FROM" : "TABLE")) continue;
         if (sqltext_skip(&at, "IF")) {
             (void)sqltext_skip(&at, "NOT");
             (void)sqltext_skip(&at, "EXISTS");
         }
         name = dumped_take_name(&at, &n);
+        if (deletes && !sqltext_is_over(at)) continue;
         if (makes)
             virtual = name, len = n;
         else if (virtual && n > len && strncasecmp(name, virtual, len) == 0 &&

@@ -1,8 +1,10 @@
 """SQL dumps in the form of rqlite v10.11.2, which empties and fills the shadow tables [loads-and-dumps#virtual-tables]."""
 import sqlite3
+import subprocess
 from contextlib import closing
 
 import pytest
+from conftest import PATIENCE, RQLITE
 
 TEXTS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 300) SELECT i, 'hello w' || i || char(10) || 'it''s' FROM n"
 MODULES = {"fts3": "fts3(a)", "fts4": "fts4(a)", "fts5": "fts5(a)", "contentless": "fts5(a, content='')",
@@ -48,6 +50,17 @@ def test_full_text_indexes_and_trees_load_and_are_searchable(running, source):
         for sql in SEARCHES:
             assert running.query(sql) == [list(row) for row in source.execute(sql)], sql
         running.kill().start()
+
+
+@pytest.mark.parametrize("piped", [True, False])
+def test_the_shell_runs_the_dump_as_a_script(node, source, tmp_path, piped):
+    (tmp_path / "dump.sql").write_text(dump(source))
+    node.start()
+    done = subprocess.run([RQLITE, "-H", node.host, "-p", str(node.http)], input=dump(source) if piped else ".read dump.sql\n",
+                          cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 0, done.stderr
+    for sql in SEARCHES:
+        assert node.query(sql) == [list(row) for row in source.execute(sql)], sql
 
 
 @pytest.mark.parametrize("lost", ["fts5_data", "fts5_config", "fts4_segdir", "boxes_node"])
