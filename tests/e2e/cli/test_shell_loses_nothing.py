@@ -1682,6 +1682,7 @@ def test_only_a_lone_foreign_keys_on_changes_the_cluster(table, tmp_path):
         for done in (shell(*table.address, f"PRAGMA {pragma}"), shell(*table.address, stdin=f"PRAGMA {pragma};\n"),
                      shell(*table.address, f".read {tmp_path}/p.sql")):
             assert done.returncode == 1 and "same run" in done.stderr and settings() == [1, 0, 0], pragma
+    assert "send the PRAGMA to /db/execute" in shell(*table.address, "PRAGMA ignore_check_constraints=OFF").stderr
 
 
 def test_the_begin_of_other_databases_ends_a_script(table):
