@@ -18,11 +18,12 @@ static bool csvescape_ends_field(const char *at, const char *end, char separator
     return at == end || *at == separator || *at == '\r' || *at == '\n';
 }
 
-enum csvescape_use csvescape_detect(const char *text, size_t len, char separator)
+enum csvescape_use csvescape_detect(const struct csvescape_file *file)
 {
-    const char *end = text + len;
+    const size_t len = file->len;
+    const char *text = file->text, *end = text + len, separator = file->separator;
     const bool has_tabs = separator == '\t'; /* only those formats have letters */
-    bool is_shown = false, is_possible = false;
+    bool has_null = false, has_quote = false, is_possible = false;
 
     for (const char *at = text; (at = memchr(at, '\\', (size_t)(end - at))); at += 2) {
         if (at + 1 == end) return CSVESCAPE_NO;
@@ -30,9 +31,9 @@ enum csvescape_use csvescape_detect(const char *text, size_t len, char separator
 
         if (at[1] == 'N' && is_last &&
             (at == text || csvescape_ends_field(at - 1, end, separator)))
-            is_shown = true;
-        else if (at[1] == '"' && !has_tabs)
-            is_shown |= !is_last && at[2] != '"';
+            has_null = true;
+        else if (at[1] == '"' && (!has_tabs || file->breaks_quotes))
+            has_quote = true;
         else if (at[1] == '\\' || at[1] == '\n' || at[1] == separator ||
                  (has_tabs && csvescape_decode(at[1]) != at[1]))
             is_possible = true;
@@ -41,7 +42,9 @@ enum csvescape_use csvescape_detect(const char *text, size_t len, char separator
     }
     /* Spreadsheets end their lines with CR LF, and have no escapes. */
     if (has_tabs && memmem(text, len, "\r\n", 2)) return CSVESCAPE_NO;
-    if (is_shown) return CSVESCAPE_YES;
+    if (has_quote && file->breaks_quotes) return CSVESCAPE_ENCLOSED;
+    if (has_null && !file->may_be_own) return CSVESCAPE_YES;
+    if (has_null) return is_possible ? CSVESCAPE_UNKNOWN : CSVESCAPE_NO;
     /* A program that puts fields in quotes needs none. */
     return is_possible && has_tabs && !memmem(text, len, "\t\"", 2) ? CSVESCAPE_UNKNOWN
                                                                     : CSVESCAPE_NO;

@@ -58,6 +58,7 @@ bool csvmap_init(struct csvmap *map, const json_t *table_info)
 
         map->columns[i].name = csvmap_text_at(column, 0);
         map->columns[i].ignored = json_integer_value(json_array_get(column, 2)) != 0;
+        map->columns[i].not_null = json_integer_value(json_array_get(column, 3)) != 0;
         csvmap_classify(&map->columns[i], csvmap_text_at(column, 1));
     }
     return map->columns != NULL;

@@ -14,7 +14,8 @@ struct csvmap_column {
     bool numeric;     /* also for a boolean */
     bool integer;
     bool temporal; /* a date or a time, which is never empty */
-    bool ignored;  /* a generated column, or a field without a column */
+    bool not_null;
+    bool ignored; /* a generated column, or a field without a column */
 };
 
 struct csvmap {
@@ -32,8 +33,8 @@ struct csvmap_match {
     const char *unknown; /* the first other field; borrowed from the record */
 };
 
-/* table_info has a [name, upper-case type, is generated] row per column and must outlive
- * the map. Returns false if out of memory. */
+/* table_info has a [name, upper-case type, is generated, is NOT NULL] row per column and
+ * must outlive the map. Returns false if out of memory. */
 bool csvmap_init(struct csvmap *map, const json_t *table_info);
 void csvmap_fini(struct csvmap *map);
 

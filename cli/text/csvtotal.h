@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Finds a row of a CSV file in which each number is the sum of those above it. Pure.
+ * Finds a total in the last row of a CSV file: each number is the sum of those above it, or
+ * one is and the row has a label such as Total. Pure.
  */
 #ifndef CLI_TEXT_CSVTOTAL_H
 #define CLI_TEXT_CSVTOTAL_H
@@ -10,6 +11,7 @@
 
 struct csvtotal_column {
     double sum, last;
+    double value;   /* in the current row */
     size_t addends; /* that are not zero */
 };
 
@@ -17,11 +19,10 @@ struct csvtotal {
     struct csvtotal_column *columns; /* owned */
     size_t n_columns;
     struct csvtotal_row {
-        bool is_labelled, has_no_key, has_other_number;
+        bool is_labelled, has_text, has_no_key, has_other_number;
         size_t sums, digits; /* of the sums, without zeros */
     } row;
-    size_t line;   /* of a row that is a total if it is the last, or 0 */
-    bool is_final; /* it has the label of one, so it need not be the last */
+    size_t line; /* of a row that is a total if it is the last, or 0 */
 };
 
 /* Returns false if out of memory. */

@@ -102,6 +102,7 @@ static char csvvalue_choose(const struct csvvalue_notation *notation, bool is_in
 {
     if (notation->separator == ',' && mark == '.')
         return notation->has_comma ? '\0' : '.';
+    if (notation->separator == ',' && !notation->has_comma) return '.';
     if (notation->has_point != notation->has_comma)
         return notation->has_point ? '.' : ',';
     if (notation->has_point || is_integer) return '\0';

@@ -772,7 +772,8 @@ static void render_table_line(struct table *t)
     }
 }
 
-/* Mode list, of the sqlite3 shell: nothing is quoted, and names come only with rows. */
+/* Mode list, of the sqlite3 shell: names come only with rows. Nothing is quoted but the text \N
+ * in a file, which .import would take for NULL and for a sign of escapes. */
 
 static void render_table_list(struct table *t)
 {
@@ -782,7 +783,11 @@ static void render_table_list(struct table *t)
         for (size_t c = 0; c < t->n_columns; c++) {
             buf_clear(&t->cell);
             render_add_name_or_cell(t, r, c, "");
-            buf_append(t->out, t->cell.data, t->cell.len);
+            if (t->style->to_file && render_cell_is(&t->cell, "\\N") && r > 0 &&
+                json_is_string(render_table_at(t, r - 1, c)))
+                buf_append_str(t->out, "\"\\N\"");
+            else
+                buf_append(t->out, t->cell.data, t->cell.len);
             render_end_field(t, c);
         }
     }

@@ -71,14 +71,14 @@ def test_import_takes_all_rows_or_none(server, tmp_path):
 @pytest.mark.parametrize("text, line", [
     ('1,2\n1,"open\n2,y\n', 2), ('1,"two\nlines"\n"open\n2,y\n', 3), ('"a,b\n1,2\n', 1), ('1,2\n1,"', 2),
     ('1,2\n1,"5" pipe"\n', 2), ('1,2\n1,"say "hi" to me"\n', 2),
-    ('1,2\n2,"ends with \\""\n3,"x"\n4,"y"\n', 2), ('"a"b,"c"\n1,2\n', 1), ('1,"a"\rb\n', 1)])
+    ('1,2\n2,"C:\\d \\""\n3,"x"\n4,"y"\n', 2), ('"a"b,"c"\n1,2\n', 1), ('1,"a"\rb\n', 1)])
 def test_a_quote_that_is_not_doubled_changes_no_text_and_swallows_no_rows(server, tmp_path, text, line):
     server.execute("CREATE TABLE n(a, b)")
     (tmp_path / "a.csv").write_text(text)
     for table in ("n", "new"):
         assert commands(server, f".import {tmp_path}/a.csv {table}") == (
             f"ERR! nothing was imported: line {line} begins a value in quotes that ends at no comma or line: "
-            "a quote within it must be doubled\n")
+            "a quote within it must be doubled; if a backslash escapes it, use --escapes\n")
     assert server.query("SELECT count(*) FROM n, sqlite_master") == [[0]]
 
 
@@ -195,7 +195,7 @@ def test_import_takes_a_value_full_of_quotes(server, tmp_path):
 def test_an_import_takes_little_more_than_its_file(fake, tmp_path):
     """The server keeps the request in memory."""
     (tmp_path / "a.csv").write_text("a,b,c,d,e,f,g,h,i,j\n" + "10,20,30,40,50,60,70,80,90,100\n" * 20000)
-    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"):
+    server = fake({("GET", "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%2C%20%22notnull%22%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"):
                    results({"columns": ["name"], "types": ["text"]}),
                    ("POST", "/db/execute?transaction"): (413, "request body too large")})
     assert commands(server, f".import {tmp_path}/a.csv t") == (
@@ -393,7 +393,8 @@ INSERT INTO t VALUES('two');""".encode("latin-1"))
     for name, text in ("c", "1\n2\nü\n4"), ("d", "ü"):
         (tmp_path / name).write_bytes(text.encode("latin-1"))
         assert commands(server, f".import {tmp_path}/{name} {name}") == (
-            f"ERR! nothing was imported: line {3 if name == 'c' else 1} is not UTF-8: convert the file with iconv first\n")
+            f"ERR! nothing was imported: line {3 if name == 'c' else 1} is not UTF-8; for the plain CSV of Excel in Western Europe or America, "
+            f"run: iconv -f WINDOWS-1252 -t UTF-8 '{tmp_path}/{name}' >utf8.csv\n")
     assert server.query("SELECT name FROM sqlite_master") == [["t"]]
 
     assert "not UTF-8: byte 6, in line 1, is 0xf6" in commands(server, f".restore {tmp_path}/a.sql")

@@ -100,7 +100,7 @@ def test_import_shows_progress_on_a_terminal(fake, terminal, tmp_path):
         seen.wait(PATIENCE)
         return results({}, {}, {"rows_affected": 1})
 
-    columns = "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"
+    columns = "/db/query?level=weak&q=SELECT%20name%2C%20upper%28type%29%2C%20hidden%2C%20%22notnull%22%20FROM%20pragma_table_xinfo%28%27t%27%29%20WHERE%20hidden%3C%3E1"
     (tmp_path / "f").write_text("a,b\n1,2\n")
     t = terminal(fake({("GET", columns): results({}), ("POST", "/db/execute?transaction"): stall}), f".import {tmp_path}/f t")
     t.expect("sent, waiting for the node")

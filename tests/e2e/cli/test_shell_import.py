@@ -40,10 +40,11 @@ def test_numbers_are_read_in_the_notation_of_their_file(load):
         (HEADER + "a,1,1.250\nb,1,0\nc,1,3.125\n", [["a", 1, 1.25], ["b", 1, 0], ["c", 1, 3.125]]),
         ("a;1.500;1.234,5\nb;-2;1,125\n", [["a", 1500, 1234.5], ["b", -2, 1.125]]), ("a;1;1.125\nb;1;2.5\n", [["a", 1, 1.125], ["b", 1, 2.5]]),
         ('a,"1,500","1,234.5"\n', [["a", 1500, 1234.5]]), ("a;\u22121\u202f500;1,5E+03\n", [["a", -1500, 1500]]),
+        ('a,"1,500",2\nb,4,"2,250"\n', [["a", 1500, 2], ["b", 4, 2250]]), ('a,1,"1,500"\nb,1,"2,5"\n', [["a", 1, 1.5], ["b", 1, 2.5]]),
         ("a,9223372036854775807, -.5e1\n", [["a", 2**63 - 1, -5]]),
     ]:
         assert load(content) == rows, content
-    for content in "a;1;1.500\n", 'a,1,"1,500"\n', "a\t1.500\t2\n", "a;1.500;1.5\nb;1;2,5\n":
+    for content in "a;1;1.500\n", "a\t1\t1,500\n", "a\t1.500\t2\n", "a;1.500;1.5\nb;1;2,5\n":
         assert "line 1 has a number like 1" in load(content), content
     for text in "$4", "3 kg", "1.2.3", "1e", "12 34", "-", "0x10", "1\0":
         assert 'line 2 has text for the numeric column "price"' in load(f"{HEADER}pen,3,{text}\n"), text
@@ -60,6 +61,7 @@ def test_text_stays_text_unless_the_file_shows_how_it_writes_null(load):
     assert load('"name","qty","price"\nNA,1,1\nNULL,1,1\n"NA",1,1\n') == [[name, 1, 1] for name in (None, None, "NA")]
     assert load("\\N\t1\t1\n") == [[None, 1, 1]]
     assert load(HEADER + "NULL,1,1\npen,NULL,1\n") == [[None, 1, 1], ["pen", None, 1]]
+    assert load('a,b\nx,""\ny,\n', columns="a TEXT NOT NULL, b TEXT NOT NULL") == [["x", ""], ["y", ""]]
     ambiguous = HEADER + "NULL,1,1\n"
     assert "line 2 has NULL without quotes" in load(ambiguous)
     assert load(ambiguous, ".nullvalue '\\N'") == [["NULL", 1, 1]]
@@ -69,11 +71,16 @@ def test_text_stays_text_unless_the_file_shows_how_it_writes_null(load):
 
 def test_only_a_row_of_sums_is_a_total(load):
     for rest, line in [("pen,6,1.5\nink,10,9.25\nAll items,16,10.75\n,,\n", 4), ("pen,1,1\nink,2,2\nTotal,3,\n", 4),
-                       ("pen,1,1\nink,2,2\nSubtotal,3,3\ncap,1,1\n", 4), ("a,1,0.33\nb,1,0.33\nc,1,0.33\n,3,1.00\n", 5)]:
+                       ("pen,1,1\nink,2,2\nSubtotal,3,3\ncap,1,1\nGrand total,4,4\n", 6), ("pen,3,1.5\nink,14,2.5\nTotal,17,2\n", 4),
+                       ("a,1,0.33\nb,1,0.33\nc,1,0.33\n,3,1.00\n", 5)]:
         assert f"line {line} is the total" in load(HEADER + rest), rest
     for rest in ("Shell,1,61.2\nBP,0,33.9\nTotal,1,58.4\nEni,1,14\n", "a,1,1.5\nb,2,3\nc,3,4.5\n", "a,1,\nb,1,\nc,2,\n",
-                 "pen,6,1.5\nink,10,9.25\ncap,16,10.75\nnib,1,1\n"):
+                 "pen,6,1.5\nink,10,9.25\ncap,16,10.75\nnib,1,1\n", "Shell,1,\nBP,2,\nTotal,3,\nEni,4,\n",
+                 "Ann,7,\nBob,9,\nSummer,16,\nDan,40,\n", "Ann,1,\nBob,1,\nSumit,2,\n"):
         assert len(load(HEADER + rest)) == rest.count("\n"), rest
+    for label in "Total", "All items":
+        assert "line 3 is the total" in load(f"13,pen\n14,ink\n27,{label}\n", columns="qty INTEGER, name TEXT")
+    assert len(load("1,pen,6\n2,ink,10\n3,cap,16\n", columns="id INTEGER, name TEXT, qty INTEGER")) == 3
     assert load("id,a,b\n1,1,5\n2,2,7\n,3,9\n", columns="id INTEGER PRIMARY KEY, a, b")[-1] == [3, "3", "9"]
     assert len(load("manager,name,room\n,Ann,Penthouse\nAnn,Bob,12\nAnn,Cy,14\n", columns=None)) == 3
 
@@ -159,4 +166,25 @@ def test_a_backslash_is_text_unless_the_file_shows_escapes(load):
     either = "C:\\new\t1\t1\n"
     assert "may be escapes" in load(either)
     assert load(either, options="--escapes") == [["C:\new", 1, 1]]
-    assert load(either, options="--no-escapes") == load(either, ".mode tabs") == [["C:\\new", 1, 1]]
+    assert load(either, options="--no-escapes") == [["C:\\new", 1, 1]]
+    for separator in ",\t":
+        assert load('"pen"|3|1.5\n"disk 5\\""|4|2\n"5\\", big"|1|1\n'.replace("|", separator)) == [PEN, ['disk 5"', 4, 2], ['5", big', 1, 1]]
+    assert load('"a\\"",b",1,1\n"C:\\",1,1\n') == [['a\\",b', 1, 1], ["C:\\", 1, 1]]
+
+
+def test_mode_tabs_does_not_change_how_a_file_is_read(load):
+    assert load("name\tqty\tprice\nNULL\tNULL\t1\n", ".mode tabs") == [[None, None, 1]]
+    assert "has NULL without quotes" in load("NULL\t1\t1\n", ".mode tabs")
+    assert "may be escapes" in load("a\\nb\t1\t1\nx\\\\y\t2\t2\n", ".mode tabs")
+    assert load("a\\nb\t\\N\t1\n", ".mode tabs") == [["a\nb", None, 1]]
+    assert "may be escapes" in load("a\\nb\t\\N\t1\n", ".mode tabs", ".nullvalue '\\N'")  # the shell writes that too
+
+
+@pytest.mark.parametrize("mode", ["tabs", "list"])
+def test_backslashes_in_a_plain_export_stay_text(server, tmp_path, mode):
+    for n, (names, same_run) in enumerate([(["\\N", "a\\\\b", "C:\\new"], False), (["NULL", "C:\\new"], True)]):
+        server.execute(f"CREATE TABLE t{n}(name TEXT, qty INT)")
+        export = f".mode {mode}", ".once f", " UNION ALL ".join(f"SELECT '{name}', 1" for name in names) + ";"
+        commands(server, *export, cwd=tmp_path)
+        out = commands(server, *(export if same_run else export[:1]), f".import f t{n}", cwd=tmp_path)
+        assert server.query(f"SELECT name FROM t{n}") == [[name] for name in names], out
