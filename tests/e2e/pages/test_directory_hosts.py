@@ -169,6 +169,26 @@ def test_the_first_start_tells_real_data_from_an_unused_installation_of_the_same
     assert listing(unused / "data") == stored(wiki)
 
 
+@pytest.mark.parametrize("seeds", [0, pytest.param(150, marks=pytest.mark.exhaustive)])
+def test_real_data_is_kept_after_several_starts_of_an_unused_installation(wiki, seeds):
+    def install(rows, script="true"):
+        host = wiki.host()
+        host.outside("sh", "-ec", "mkdir data; cd data; sqlite3 app.db 'CREATE TABLE t(v); "
+                     f"INSERT INTO t SELECT value FROM generate_series(1, {seeds + rows})'; {script}")
+        return host
+
+    first = install(1)
+    for _ in range(3):
+        first.run("sqlite3", "data/app.db", "INSERT INTO t VALUES(0)")
+    for real in install(101), install(1, "head -c 15000 /dev/urandom > upload"), install(1, "for n in 1 2 3; do echo $n > page$n; done"):
+        before = listing(real / "data")
+        assert "the cluster already has wiki" in real.run("true", status=125).stderr
+        assert listing(real / "data") == before
+    unused = install(2, "echo $$ > secret; head -c 5000 /dev/zero > log")
+    unused.run("true")
+    assert listing(unused / "data") == stored(wiki)
+
+
 def test_a_new_application_starts_with_an_empty_directory(wiki):
     script = '[ -e data/installed ] || sqlite3 data/app.db "CREATE TABLE t(v)"; touch data/installed'
     for host in wiki.host(), wiki.host():

@@ -15,6 +15,8 @@ enum { SIMILAR_BYTES = 16 << 20 };
 enum { NEW_TERMS = 2 };
 /* The logs and settings of two unused installations may differ by this much. */
 enum { SIMILAR_FILE_BYTES = 64 << 10 };
+/* A trial run may leave a few small files that the other installation lacks. */
+enum { EXTRA_FILES = 2, EXTRA_FILE_BYTES = 8 << 10 };
 
 static bool first_start_add_rows(sqlite3 *db, const unsigned char *table, int64_t *total)
 {
@@ -201,6 +203,25 @@ void first_start_record(const struct application *app, size_t file)
     if (rows > 0) store_record_import(&app->store, file, rows);
 }
 
+/* An application that has run for a while may have deleted rows, also those that every
+ * installation begins with. So only twice its growth, or twice its most, is real data. */
+static bool first_start_outgrows(int64_t rows, int64_t stored, int64_t imported)
+{
+    const int64_t least = stored < imported ? stored : imported;
+    const int64_t most = stored < imported ? imported : stored;
+
+    return rows > most && rows - least >= 2 * (most - least);
+}
+
+static bool first_start_has_more_files(struct stray_sizes here, uint64_t n_files,
+                                       uint64_t bytes, uint64_t factor)
+{
+    return here.n_files > factor * n_files + EXTRA_FILES ||
+           here.file_bytes >
+               factor * bytes +
+                   (here.n_files > n_files ? EXTRA_FILE_BYTES : SIMILAR_FILE_BYTES);
+}
+
 enum err first_start_check(struct application *app, size_t file, struct why *why)
 {
     struct local *local = &app->locals[file];
@@ -244,20 +265,20 @@ enum err first_start_compare_directory(struct directory *d, const struct store *
     const struct stray_sizes here = stray_measure(&d->mirror, NULL, NULL);
     const bool was_used = file->content.checksum.words[0] != file->origin;
     const int factor = was_used ? 2 : 1;
-    uint64_t stored_bytes = 0;
+    uint64_t stored_bytes = 0, n_files = 0;
     bool has_file = false;
     struct store_past past;
 
     for (const struct entry *entry = NULL; (entry = entry_next(&d->entries, entry));) {
         has_file |= entry_is_file(entry);
+        n_files += entry->data.type == ENTRY_FILE && entry->data.size > 0;
         if (entry->data.type == ENTRY_DATABASE) stored_bytes += entry->data.size;
     }
     *holds_more = has_file ? here.database_bytes > stored_bytes : directory_has_data(d);
     if (*holds_more || (!here.database_bytes && !here.file_bytes)) return ERR_OK;
     if (store_read_past(store, d->row, &past, why)) return why->code;
-    if (was_used && past.terms > NEW_TERMS) return ERR_OK;
-    *holds_more =
-        here.file_bytes > (uint64_t)factor * d->entries.file_bytes + SIMILAR_FILE_BYTES;
+    *holds_more = first_start_has_more_files(here, n_files, d->entries.file_bytes,
+                                             (uint64_t)factor);
     if (*holds_more || stored_bytes > SIMILAR_BYTES) return ERR_OK;
     int64_t rows = first_start_count_directory(d), stored_rows = 0;
 
@@ -265,6 +286,8 @@ enum err first_start_compare_directory(struct directory *d, const struct store *
     if (rows <= past.imported_rows) return ERR_OK;
     if (first_start_count_entries(d, store, &stored_rows, why)) return why->code;
     *holds_more =
-        rows > stored_rows && (past.imported_rows || rows >= factor * stored_rows);
+        was_used && past.terms > NEW_TERMS
+            ? first_start_outgrows(rows, stored_rows, past.imported_rows)
+            : rows > stored_rows && (past.imported_rows || rows >= factor * stored_rows);
     return ERR_OK;
 }

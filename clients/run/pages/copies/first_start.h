@@ -21,8 +21,8 @@ void first_start_record(const struct application *app, size_t file);
 MUST_USE enum err first_start_check(struct application *app, size_t file,
                                     struct why *why);
 /* The same question for a surveyed directory that was never replicated. It holds more if its
- * databases are larger than the cluster's; or if the cluster's copy is new, and it has more
- * rows or clearly more in other files. Only small databases are downloaded to count rows. */
+ * databases are larger than the cluster's, if it has clearly more in other files, or more rows:
+ * clearly more, unless the cluster's copy is new. Only small databases are downloaded to count rows. */
 MUST_USE enum err first_start_compare_directory(struct directory *d,
                                                 const struct store *store,
                                                 bool *holds_more, struct why *why);

@@ -384,6 +384,7 @@ struct stray_sizes stray_measure(const struct mirror *m, stray_on_database on_da
             if (on_database) on_database(context, fd, bytes);
         } else {
             sizes.file_bytes += file_bytes;
+            sizes.n_files += file_bytes > 0;
         }
         close(fd);
     }

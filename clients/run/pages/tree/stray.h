@@ -20,7 +20,8 @@ MUST_USE enum err stray_find_unknown(struct mirror *m, bool only_databases,
 
 struct stray_sizes {
     uint64_t database_bytes, file_bytes;
-    bool has_log; /* some database has a WAL or a journal */
+    uint64_t n_files; /* that are neither databases nor empty */
+    bool has_log;     /* some database has a WAL or a journal */
 };
 typedef void (*stray_on_database)(void *context, int fd, uint64_t bytes);
 
