@@ -30,15 +30,31 @@ const char *denial_missing(struct http_exchange *x, uint32_t needed, bool one_su
     return text;
 }
 
-/* The pattern that lets a limited user run this write; NULL if its text names no such table. */
-static const char *denial_pattern(const struct sql_class *c, struct arena *arena)
+/* The table of CREATE INDEX or CREATE TRIGGER. */
+static struct db_token denial_table_after_on(const char *at, const char *end)
+{
+    struct db_token t, table = {};
+
+    while (sql_token(&at, end, &t) && !sql_token_is(&t, "on")) continue;
+    while (sql_token(&at, end, &table) && sql_token(&at, end, &t) && *t.at == '.')
+        continue;
+    return table;
+}
+
+/* What lets a limited user run this write; NULL if its text does not say. */
+static const char *denial_pattern(const struct sql_class *c, const char *sql,
+                                  const char *end, struct arena *arena)
 {
     const bool writes_rows = c->verb == SQL_INSERT || c->verb == SQL_UPDATE;
-    const bool defines = c->verb == SQL_ALTER || sql_token_is(&c->type, "table") ||
-                         sql_token_is(&c->type, "view");
+    struct db_token name = c->name;
 
-    if (c->temp || c->name.len == 0 || !(writes_rows || defines)) return NULL;
-    char *table = sql_token_text(&c->name);
+    if (c->verb >= SQL_ANALYZE) return auth_permission_name(AUTH_EXECUTE);
+    if (c->temp || name.len == 0) return NULL;
+    if (sql_token_is(&c->type, "index") || sql_token_is(&c->type, "trigger")) {
+        if (c->verb == SQL_DROP) return "schema:TABLE";
+        name = denial_table_after_on(sql, end);
+    }
+    char *table = name.len > 0 ? sql_token_text(&name) : NULL;
     const char *pattern =
         table && build_key_is_valid(table)
             ? arena_printf(arena, "%s:%s", writes_rows ? "execute" : "schema", table)
@@ -57,7 +73,7 @@ static const char *denial_first_pattern(const Rqlite__QueryRequest *in,
         for (size_t len; (len = sql_next_statement(&sql, end)) > 0; sql += len) {
             const struct sql_class c = sql_classify(sql, sql + len);
 
-            if (sql_verb_writes(c.verb)) return denial_pattern(&c, arena);
+            if (sql_verb_writes(c.verb)) return denial_pattern(&c, sql, sql + len, arena);
         }
     }
     return NULL;

@@ -207,7 +207,11 @@ static void hrana_dispatch_authenticated(struct http_exchange *x, void *state)
     if (auth_refuse_unseen(x)) return;
     metrics_add(metrics, authorized ? METRIC_http_auth_ok : METRIC_http_auth_fail, 1);
     if (!authorized && x->proved) {
-        hrana_refuse(x, 403, "the user lacks the permission \"query\"");
+        hrana_refuse(x, 403,
+                     x->granted & AUTH_EXECUTE
+                         ? "the user lacks the permission \"query\""
+                         : "the user lacks the permission \"query\", and for a write "
+                           "also \"execute\"");
     } else if (!authorized) {
         hrana_refuse(x, 401,
                      "missing or wrong credentials; the auth token is the Base64 of "

@@ -30,6 +30,10 @@ def test_a_header_names_it_and_the_body_stays_empty(guarded):
             ("reader:p", "/db/request", insert, "execute"), ("reader:p", connected, "CREATE TEMP TABLE x AS SELECT 1", "execute"),
             ("writer:p", connected, "SELECT 1", "query"),
             ("limited:p", connected, "SELECT 1; " + insert, "execute:Artist"), ("limited:p", connected, 'CREATE TABLE main."q"(a)', "schema:q"),
+            ("limited:p", connected, "VACUUM", "execute"), ("limited:p", connected, "ANALYZE Artist", "execute"),
+            ("limited:p", connected, 'CREATE UNIQUE INDEX "on" ON Artist(name)', "schema:Artist"),
+            ("limited:p", connected, "CREATE TRIGGER a AFTER INSERT ON main.Artist BEGIN SELECT 1; END", "schema:Artist"),
+            ("limited:p", connected, "DROP INDEX i", "schema:TABLE"),
             ("limited:p", connected, "WITH x AS (SELECT 1) DELETE FROM Artist", "execute:Artist"),
             ("limited:p", connected, 'DROP TABLE "a\r\nb"', "execute:TABLE or schema:TABLE"),
             ("limited:p", "/db/execute", insert, "execute:TABLE or schema:TABLE"), ("reader:wrong", "/db/execute", insert, None)]:
@@ -41,6 +45,17 @@ def test_a_readers_pragma_that_writes_names_execute(guarded):
     for sql in "PRAGMA user_version=3", "PRAGMA optimize", "PRAGMA secure_delete=1":
         assert post(guarded, "reader:p", "/db/request?connection", sql).results[0]["error"].endswith("the permission execute"), sql
     assert "permission" not in post(guarded, "admin:p", "/db/query?connection", "PRAGMA user_version=3").results[0]["error"]
+
+
+def test_libsqls_protocol_names_it(guarded):
+    def refusal(login, sql):
+        body = json.dumps({"requests": [{"type": "execute", "stmt": {"sql": sql}}]}).encode()
+        return guarded.post("/v2/pipeline", body, headers={"Authorization": basic(login)}).text
+
+    for sql in "INSERT INTO Artist VALUES(1)", "CREATE TABLE t(a)", "VACUUM", "PRAGMA user_version=3":
+        assert "this needs the permission execute" in refusal("reader:p", sql), sql
+    assert "permission execute:Artist" in refusal("limited:p", "INSERT INTO Artist VALUES(1)")
+    assert "execute" in refusal("nothing:p", "DELETE FROM Artist") and "execute" not in refusal("writer:p", "DELETE FROM Artist")
 
 
 def test_the_shell_names_it(guarded):
