@@ -93,16 +93,17 @@ def secure_url(node, directory):
 
 
 @pytest.mark.filterwarnings("error::sqlalchemy.exc.SAWarning")
-@pytest.mark.parametrize("type_name", ["F32_BLOB(2)", "FLOAT32(2)"])
+@pytest.mark.parametrize("type_name", ["F32_BLOB(2)", "FLOAT32(2)", "f32_blob (2)"])
 def test_alembic_table_rebuild_keeps_a_vector_column_and_its_indexes(node, directory, type_name):
     engine = sa.create_engine(secure_url(node, directory))
     node.execute(f"CREATE TABLE doc(id INTEGER PRIMARY KEY, title TEXT UNIQUE, embedding {type_name}, weight FLOAT32)",
-                 "CREATE INDEX by_angle ON DOC (libsql_vector_idx(embedding))", "CREATE INDEX by_weight ON doc (weight)",
-                 """CREATE INDEX near ON doc (libsql_vector_idx("embedding", 'metric=l2')) WHERE title NOT IN (':draft')""",
+                 "CREATE INDEX by_angle ON DOC (/* ann */ libsql_vector_idx(embedding /* ) */) -- where\n)",
+                 "CREATE INDEX by_weight ON doc (weight)",
+                 """CREATE INDEX near ON doc (libsql_vector_idx("embedding", 'metric=l2')) /**/ WHERE title NOT IN (':draft', '--')""",
                  "INSERT INTO doc VALUES (1, 'a', vector32('[9, 0]'), 1), (2, 'b', vector32('[1, 1]'), 1), (3, ':draft', '[1, 0.5]', 1)")
     with engine.begin() as connection, Operations(MigrationContext.configure(connection)).batch_alter_table("doc") as batch:
         batch.alter_column("title", nullable=False)
-    assert node.query("""SELECT type, "notnull" FROM pragma_table_info('doc') WHERE cid""") == [["TEXT", 1], [type_name, 0], ["REAL", 0]]
+    assert node.query("""SELECT type, "notnull" FROM pragma_table_info('doc') WHERE cid""") == [["TEXT", 1], [type_name.upper().replace(" ", ""), 0], ["REAL", 0]]
     assert [node.one(f"SELECT id FROM vector_top_k('{index}', '[1, 0]', 1)") for index in ("by_angle", "near")] == [1, 2]
     assert [index["name"] for index in sa.inspect(engine).get_indexes("doc")] == ["by_angle", "by_weight", "near"]
     engine.dispose()

@@ -11,7 +11,8 @@ from typing import Any
 from sqlalchemy import text, types
 
 _QUOTED = r"""'[^']*'|"[^"]*"|`[^`]*`|\[[^]]*]"""
-_INDEX = re.compile(rf"\(\s*(libsql_vector_idx\s*\((?:{_QUOTED}|[^)'\"`[])*\))\s*\)(?:\s*WHERE\b(.*))?", re.IGNORECASE | re.DOTALL)
+_QUOTED_OR_COMMENT = re.compile(rf"({_QUOTED})|--[^\n]*|/\*.*?(?:\*/|\Z)", re.DOTALL)
+_INDEX = re.compile(rf"""\(\s*(["`[]?libsql_vector_idx["`\]]?\s*\((?:{_QUOTED}|[^)'"`[])*\))(?:.*?\bWHERE\b(.*))?""", re.IGNORECASE | re.DOTALL)
 
 
 def _encode(value: Any) -> Any:
@@ -56,7 +57,8 @@ def reflect_indexes(connection: Any, table: str, schema: str | None) -> dict[str
     query = f"SELECT name, sql FROM {prefix}sqlite_master WHERE type = 'index' AND tbl_name = ? COLLATE NOCASE AND sql NOT NULL"
     indexes = {}
     for name, sql in connection.exec_driver_sql(query, (table,)):
-        if found := _INDEX.search(sql.replace(":", r"\:")):  # text() would take a colon for a parameter
+        bare = _QUOTED_OR_COMMENT.sub(lambda part: part[1] or " ", sql)
+        if found := _INDEX.search(bare.replace(":", r"\:")):  # text() would take a colon for a parameter
             options = {"sqlite_where": text(found[2].strip())} if found[2] else {}
             indexes[name] = {"name": name, "column_names": [None], "expressions": [found[1]], "unique": False, "dialect_options": options}
     return indexes

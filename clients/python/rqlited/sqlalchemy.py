@@ -101,6 +101,11 @@ class Dialect(SQLiteDialect):
         indexes = super().get_indexes(connection, table_name, schema, **options)
         return sorted([*indexes, *_vectors.reflect_indexes(connection, table_name, schema).values()], key=lambda index: index["name"])
 
+    def _resolve_type_affinity(self, type_: str) -> Any:
+        """SQLAlchemy would take a space before the parenthesis for part of the type's name."""
+        name, parenthesis, rest = type_.partition("(")
+        return super()._resolve_type_affinity(name.rstrip() + parenthesis + rest)
+
     def _get_table_pragma(self, connection: Any, pragma: str, table_name: str, schema: str | None = None) -> Any:
         """Hide vector indexes from SQLAlchemy's get_indexes(), which would warn that it skips them."""
         rows = super()._get_table_pragma(connection, pragma, table_name, schema)
