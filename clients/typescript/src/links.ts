@@ -67,7 +67,7 @@ export class Pool {
 
   /** The signal ends the handshake. */
   open(signal: AbortSignal): Link {
-    if (performance.now() < this.http1Until) linkOver((url, message) => this.fetchHttp1(url, message));
+    if (performance.now() < this.http1Until) return linkOver((url, message) => this.fetchHttp1(url, message));
     const idle = this.takeIdle();
     const session = idle ?? connect(this.node.origin, { settings: { initialWindowSize: WINDOW_BYTES } });
     const speaksHttp2 = idle ? Promise.resolve(true) : handshake(session, signal);

@@ -162,6 +162,14 @@ test("the error says whether the write may have been applied", async () => {
   assert.equal(await count(), 3);
 });
 
+test("requests through a proxy share their connections", async () => {
+  const db = connect([await relay(node)]);
+  await db.execute("SELECT 1");
+  const before = sockets.length;
+  for (let i = 0; i < 20; i++) await db.execute("SELECT 1");
+  assert.ok(sockets.length - before < 5, `${sockets.length - before} new connections`);
+});
+
 test("an abort ends a request", async () => {
   const controller = new AbortController();
   const send = failoverFetch([await serve(() => controller.abort())]);
