@@ -100,6 +100,13 @@ def test_sqlalchemy_sets_the_level_for_one_connection_and_the_pool_restores_it(c
         engine.dispose()
 
 
+def test_sqlalchemys_level_yields_to_the_option_immediate(node):
+    engine = sa.create_engine(url(node.start()) + "?immediate=true", isolation_level="READ COMMITTED")
+    with engine.connect() as connection:
+        assert connection.get_isolation_level() == "IMMEDIATE"
+    engine.dispose()
+
+
 def test_the_guides_job_queue(node, capsys):
     guide = Path(ROOT, "docs/guides/transactions.md").read_text()
     schema, worker, claim = re.findall(r"```\w+\n(.*?)```", guide.partition("## Example: a job queue")[2], re.S)[:3]

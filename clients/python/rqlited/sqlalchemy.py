@@ -72,6 +72,7 @@ class Dialect(SQLiteDialect):
     statement_compiler = _Compiler
     supports_server_side_cursors = True
     supports_statement_cache = True
+    _takes_lease = False
 
     @classmethod
     def engine_created(cls, engine: object) -> None:
@@ -124,6 +125,11 @@ class Dialect(SQLiteDialect):
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         return rqlited.sqlite_version_info
 
+    def on_connect(self) -> Any:
+        def note_options(connection: rqlited.Connection) -> None:
+            self._takes_lease = connection.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
+        return note_options
+
     def get_isolation_level_values(self, dbapi_connection: Any) -> list[str]:
         return ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "IMMEDIATE", "AUTOCOMMIT"]
 
@@ -134,6 +140,8 @@ class Dialect(SQLiteDialect):
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
+        if self._takes_lease and level == _options.READ_COMMITTED:  # the option immediate wins
+            level = "IMMEDIATE"
         dbapi_connection.isolation_level = level if level in ("IMMEDIATE", _options.READ_COMMITTED) else ""
 
     def detect_autocommit_setting(self, dbapi_connection: Any) -> bool:

@@ -154,9 +154,10 @@ struct commit_ids {
     struct program_ids chooser;
     const uint8_t *next;
     size_t len;
+    bool rising;
 };
 
-/* Nothing is validated: a row whose ID is missing or taken gets SQLite's. */
+/* Nothing is validated: a row whose ID is missing or taken gets SQLite's. A negated ID need not rise. */
 static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *table,
                                      int64_t own)
 {
@@ -167,15 +168,19 @@ static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *ta
     if (ids->len < PAIR_BYTES || get_le64(pair) != tables_number(table)) return own;
     ids->next += PAIR_BYTES;
     ids->len -= PAIR_BYTES;
-    return (int64_t)get_le64(pair + NUMBER_BYTES);
+    const int64_t id = (int64_t)get_le64(pair + NUMBER_BYTES);
+
+    chooser->rising = ids->rising && id > 0;
+    return id > 0 ? id : (int64_t)(0 - (uint64_t)id);
 }
 
 void exec_run_with_commit_ids(struct run *r, void (*run)(struct run *r))
 {
     const struct db_request *req = r->req;
-    struct commit_ids ids = {{.choose = exec_choose_commit_id, .rising = !req->told},
+    struct commit_ids ids = {{.choose = exec_choose_commit_id},
                              req->commit_ids,
-                             req->commit_ids_len};
+                             req->commit_ids_len,
+                             !req->told};
 
     if (ids.len > 0) program_choose_ids(&ids.chooser);
     run(r);

@@ -157,10 +157,17 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     if (t && !keeps_own)
         id = ids_next(ids, t, floor && floor->id >= own ? floor->id + 1 : own, highest);
     if (t && keeps_own && own > t->top && own <= HIGHEST) t->top = own;
+    struct ids_crowded *unordered = &ids->all->unordered[number % IDS_CROWDED];
+
+    if (ids->is_unordered)
+        *unordered = (struct ids_crowded){number, ids->now_ms + CROWDED_MS};
+    /* If a single write had to rise there, it would take an ID that a later transaction has. */
+    const bool may_fall = unordered->table == number && ids->now_ms < unordered->until_ms;
+
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
-    if (!bulk && ids->for_commit) ids_add_for_commit(ids->for_commit, number, id);
-    ids->displaced |= id != own;
+    if (!bulk && ids->for_commit && id > 0)
+        ids_add_for_commit(ids->for_commit, number, may_fall ? -id : id);
     return id;
 }
 

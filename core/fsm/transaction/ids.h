@@ -27,7 +27,8 @@ struct ids_all {
     struct map tables; /* that open transactions have ids in */
     struct ids_crowded {
         uint64_t table, until_ms;
-    } crowded[IDS_CROWDED]; /* by a table's number */
+    } crowded[IDS_CROWDED],     /* by a table's number */
+        unordered[IDS_CROWDED]; /* the same; their IDs do not follow commit order */
 };
 
 struct ids { /* of one transaction */
@@ -35,7 +36,7 @@ struct ids { /* of one transaction */
     struct buf told; /* int64_t; its user takes them away */
     struct buf *
         for_commit; /* borrowed; if not NULL, it gets them too, as db_request.commit_ids */
-    bool displaced; /* one of those was not SQLite's */
+    bool is_unordered; /* set by the owner: its IDs need not follow commit order */
 
     struct ids_all *all;
     struct buf tables; /* pointers to those of all that it has ids in */

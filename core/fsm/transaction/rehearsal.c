@@ -12,6 +12,7 @@
  */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/grants.h"
 #include "core/fsm/apply/command.h"
@@ -29,6 +30,7 @@ struct rehearsal {
     uint64_t id, until_ms;
     struct row_locker locker;
     bool has_locker;
+    enum sql_lock_hint hint; /* the strongest of its statements */
     struct ids ids;
 
     /* Under the lock. */
@@ -135,7 +137,7 @@ struct rehearsal_run {
     struct db_step step;
     struct footprint footprint;
     struct arena arena;
-    bool has_hint;
+    enum sql_lock_hint hint;
 };
 
 /* A new object changes no locked row. A query matters only for the parameters that it uses up. */
@@ -156,8 +158,10 @@ static void rehearsal_run_string(struct rehearsal_run *h, const struct db_stmt *
     bool has_work = false;
     struct why why;
 
-    h->footprint.for_update = sql_lock_hint(at, end);
-    h->has_hint |= h->footprint.for_update;
+    const enum sql_lock_hint hint = sql_lock_hint(at, end);
+
+    h->footprint.for_update = hint;
+    h->hint = MAX(h->hint, hint);
     h->footprint.unbounded |= !needed;
     for (size_t len; needed && (len = sql_next_statement(&at, end)); at += len) {
         const enum sql_verb verb = sql_classify_verb(at, at + len).verb;
@@ -211,7 +215,7 @@ static enum lock_result rehearsal_lock(struct rehearsal *r, const struct rehears
                                    .base = UINT64_MAX,
                                    .until_ms = r->until_ms,
                                    .nowait = true,
-                                   .is_ordered = !h->has_hint};
+                                   .is_ordered = !h->hint};
 
     if (r->has_locker) { /* it has waited, and may need other rows by now */
         const struct row_locks_outcome woken = row_locks_enter(locks, &r->locker);
@@ -221,7 +225,8 @@ static enum lock_result rehearsal_lock(struct rehearsal *r, const struct rehears
             return LOCK_GRANTED;
         rehearsal_unlock_rows(r, 0);
     }
-    request.nowait = false;
+    r->hint = h->hint;
+    request.nowait = h->hint == SQL_NOWAIT;
     r->has_locker = row_locks_begin(locks, &r->locker, r->id);
     return r->has_locker ? row_locks_acquire(locks, &r->locker, &request).result
                          : LOCK_GRANTED;
@@ -249,8 +254,7 @@ static enum lock_result rehearsal_try(struct rehearsal *r, struct db_reader *rea
     struct rehearsal_run h = {.run = {.reader = reader, .max_steps = REHEARSAL_STEPS},
                               .step = {.how = HOW_HASH_SEED,
                                        .time_ns = now->time_ns,
-                                       .seed = table_draw(r->all)},
-                              .footprint.whole_rows = true};
+                                       .seed = table_draw(r->all)}};
     struct buf ids = {};
 
     arena_init(&h.arena, 0);
@@ -261,7 +265,7 @@ static enum lock_result rehearsal_try(struct rehearsal *r, struct db_reader *rea
     const enum lock_result result = rehearsal_lock(r, &h);
 
     if (result == LOCK_WAITS) ids_fini(&r->ids, false);
-    if (r->ids.displaced && !buf_error(&ids)) rehearsal_add_ids(r, &ids);
+    if (result != LOCK_WAITS && ids.len && !buf_error(&ids)) rehearsal_add_ids(r, &ids);
     buf_fini(&ids);
     free(h.footprint.items);
     arena_fini(&h.arena);
@@ -283,7 +287,11 @@ bool transactions_rehearse(struct transactions *ts, struct db_reader *reader,
 
     if (result == LOCK_WAITS) {
         row_locks_park(ts->locks, r->id, &c->base);
-    } else if (result == LOCK_LOST && c->busy_until_ms) {
+    } else if (result != LOCK_GRANTED && r->hint == SQL_NOWAIT) {
+        request_fail(&c->base, ERR_LOCKED,
+                     "database is locked: another transaction has locked a row (NOWAIT); "
+                     "nothing was applied");
+    } else if (result == LOCK_LOST && (c->busy_until_ms || r->hint)) {
         request_fail(&c->base, ERR_LOCKED,
                      "database is locked: a row was locked for longer than busy_timeout "
                      "(default: -tx-busy-timeout); nothing was applied; retry the write");

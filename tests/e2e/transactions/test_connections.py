@@ -86,10 +86,12 @@ def test_results_equal_sqlites_and_survive_replay(db, name):
 
 
 def test_a_connection_leaves_the_counters_of_plain_requests_alone(db):
+    db.node.execute("CREATE VIEW copy AS SELECT 1", "CREATE TRIGGER copy INSTEAD OF INSERT ON copy BEGIN"
+                    " INSERT INTO k VALUES(last_insert_rowid(), changes()); END")  # only a trigger sees those of earlier requests
     db.node.execute("INSERT INTO p VALUES(500, 0)")
     db.run("INSERT INTO p VALUES(7, 7), (8, 8)")
     db.node.restart()
-    db.node.execute("INSERT INTO k VALUES(last_insert_rowid(), changes())")
+    db.node.execute("INSERT INTO copy VALUES(1)")
     assert db.run("SELECT * FROM k") == [[500, 1]]
     assert db.node.query("SELECT last_insert_rowid(), changes(), total_changes()") == [[0, 0, 0]]
 

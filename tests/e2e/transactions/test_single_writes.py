@@ -94,6 +94,36 @@ def test_an_insert_neither_waits_nor_takes_a_reserved_rowid(db, key):
     assert db.start("-fk").query("SELECT * FROM n") == [[1, "holder"], [2, "single"]]
 
 
+@pytest.mark.parametrize("key", ["AUTOINCREMENT", ""])
+def test_a_delayed_insert_keeps_the_rowid_that_it_has_reserved(db, pool, key):
+    insert = "INSERT INTO n(who) VALUES('{}')".format
+    db.execute(f"CREATE TABLE n(id INTEGER PRIMARY KEY {key}, who)")
+    holder, immediate = begin(db, insert("holder")), Connection(db)
+    immediate.run("BEGIN IMMEDIATE", "SELECT * FROM n")
+    single = pool.submit(db.execute, insert("single"))
+    wait_until(lambda: activity(db, waiting_for="lease"), "the write to wait for the lease")
+    immediate.run(insert("immediate"))
+    holder.run(insert("holder"))
+    immediate.run("COMMIT")
+    single.result()
+    holder.run("COMMIT")
+    assert db.query("SELECT who FROM n") == [["holder"], ["single"], ["immediate"], ["holder"]]
+
+
+def test_a_write_of_another_column_does_not_wait_for_a_serializable_holder(db):
+    holder = Connection(db)
+    holder.run("BEGIN", read(1) + " FOR UPDATE")
+    db.execute("UPDATE t SET other = 5 WHERE id = 1")
+    holder.run(add(1), "COMMIT")
+
+
+def test_a_write_with_nowait_fails_at_once(db):
+    holder = begin(db, add(1))
+    assert "NOWAIT" in db.post("/db/execute", ["UPDATE t SET v = 0 WHERE id = (SELECT 1 /* FOR UPDATE NOWAIT */)"]).text
+    holder.run("COMMIT")
+    assert db.one(read(1)) == 11
+
+
 def test_a_cancelled_write_stops_waiting(db, pool):
     holder = begin(db, add(1))
     waiting = pool.submit(Connection(db).error, DOUBLE)
