@@ -123,7 +123,8 @@ def test_an_error_after_the_first_bytes_stands_behind_them(node):
     with Client(node.http, struct.pack(">HI", 4, 1 << 30)) as c:
         c.send(frame(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30)))
         c.get(1, query(BIG % 100000 + " UNION ALL SELECT abs(-9223372036854775808), 'x'"))
-        assert c.answer(1).endswith(b'[100000,"row number 100000"]],"error":"integer overflow"}]}')
+        assert c.answer(1).endswith(b'[100000,"row number 100000"]],"error":"integer overflow",'
+                                    b'"error_v2":{"message":"integer overflow","sqlite":{"code":1,"extended_code":1}}}]}')
         c.get(3)
         assert c.answer(3) is not None
 
