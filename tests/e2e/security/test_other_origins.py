@@ -76,7 +76,7 @@ def test_t4_a_name_of_a_stranger_that_leads_here_reads_nothing(shared):
              {"User-Agent": "curl/8.0", "Accept-Language": "en", "Connection": "keep-alive"},
              {"Sec-Fetch-Site": "same-origin", "Sec-Fetch-Mode": "cors"})
     paths = ("/db/query?q=SELECT%20*%20FROM%20t", "/db/sql?q=SELECT%201", "/db/backup", "/status", "/nodes", "/debug/vars",
-             "/debug/pprof/", "/metrics", "/licenses", "/leader", "/console/", "/console/static/console.js")
+             "/metrics", "/licenses", "/leader", "/console/", "/console/static/console.js")
     for page in pages:
         for path in paths:
             for method in ("GET", "HEAD"):

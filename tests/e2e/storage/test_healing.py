@@ -91,9 +91,9 @@ def write(cluster, sql):
                 continue
             results = answer.json.get("results", []) if answer.status == 200 else []
             if results and "error" not in results[0]:
-                return results[0]
+                return results
         return None
-    return wait_until(done, "a write that is taken")
+    return wait_until(done, "a write that is taken")[0]
 
 
 def test_a2_one_bad_leader_does_not_stop_the_others(cluster, tamper):

@@ -80,7 +80,7 @@ static void apply(struct replica *r, const struct db_request *req)
     if (db_apply(r->f.db, &r->f.ctx, req, &r->recorder.sink, &why))
         fail_msg("%s", why.text);
     verdict_table_release(&r->table);
-    assert_text(fixture_text(&r->f), fixture_text(&replicas->f));
+    if (r != replicas) assert_text(fixture_text(&r->f), fixture_text(&replicas->f));
     assert_int_equal(r->n_read, n_verdicts);
 }
 
