@@ -54,9 +54,11 @@ def test_full_text_indexes_and_trees_load_and_are_searchable(running, source):
 
 @pytest.mark.parametrize("piped", [True, False])
 def test_the_shell_runs_the_dump_as_a_script(node, source, tmp_path, piped):
-    (tmp_path / "dump.sql").write_text(dump(source))
+    # The counters alone would mark it as a dump.
+    text = ";\n".join(line for line in dump(source).split(";\n") if "sqlite_sequence" not in line)
+    (tmp_path / "dump.sql").write_text(text)
     node.start()
-    done = subprocess.run([RQLITE, "-H", node.host, "-p", str(node.http)], input=dump(source) if piped else ".read dump.sql\n",
+    done = subprocess.run([RQLITE, "-H", node.host, "-p", str(node.http)], input=text if piped else ".read dump.sql\n",
                           cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert done.returncode == 0, done.stderr
     for sql in SEARCHES:
