@@ -792,6 +792,7 @@ def test_a_restore_asks_first(node, browser, directory):
     assert node.one("SELECT a FROM t") == 7
     wait_until(lambda: browser.id("example-sql").get_attribute("textContent") == "SELECT * FROM t LIMIT 10;", "an example of the restored data")
     assert "unpack" not in browser.id("panel-backup").get_attribute("textContent")
+    browser.expect("db/load", "400")
     bad = os.path.join(directory, "bad.sql")
     with open(bad, "w") as f:
         f.write("CREATE NONSENSE;")
