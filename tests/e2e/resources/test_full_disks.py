@@ -208,7 +208,7 @@ def test_a4_a_snapshot_that_cannot_fit_says_so_and_is_not_tried_for_ever(make_no
     node.post("/reap")
     node.execute("DELETE FROM t WHERE n % 4 = 0")  # changes every page
     answer = node.post("/snapshot")
-    assert answer.status == 500 and "No space left" in answer.text, answer
+    assert answer.status == 507 and "No space left" in answer.text, answer
 
 
 @pytest.mark.exhaustive
