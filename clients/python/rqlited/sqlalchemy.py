@@ -9,6 +9,7 @@ from typing import Any
 from sqlalchemy import __version__, event, exc, pool, util
 from sqlalchemy.dialects import registry
 from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy.sql.util import surface_selectables_only
 
 import rqlited
 
@@ -25,7 +26,10 @@ from ._vectors import Vector
 
 class _Compiler(SQLiteCompiler):
     def for_update_clause(self, select: Any, **_: Any) -> str:
-        return " " + _sql.for_update(select._for_update_arg.nowait, select._for_update_arg.skip_locked)
+        lock = select._for_update_arg
+        tables = dict.fromkeys(table for item in lock.of or () for table in surface_selectables_only(item))
+        names = [self.process(table, ashint=True, use_schema=False) for table in tables]
+        return " " + _sql.for_update(lock.nowait, lock.skip_locked, names)
 
 
 class _ExecutionContext(SQLiteExecutionContext):

@@ -6,7 +6,7 @@
  *
  * Into that goes what the client hears, but for times, rows that tell of a node, and the words
  * of errors, which change with SQLite's version.  Those of a constraint tell of the data.  With
- * HOW_EFFECTS, so do the rows that it stores.
+ * HOW_EFFECTS, so do the rows that it stores, deletes or reads FOR UPDATE.
  */
 #ifndef CORE_DB_STEP_H
 #define CORE_DB_STEP_H

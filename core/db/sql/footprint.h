@@ -24,6 +24,9 @@
 #define FOOTPRINT_CLAIM  (UINT64_C(1) << 62)
 #define FOOTPRINT_ALL    (~FOOTPRINT_CLAIM)
 
+/* In a statement with this comment, the planner prefers a lookup by key to any scan. */
+#define FOOTPRINT_BY_KEY "/* rqlite: by key */"
+
 enum { FOOTPRINT_MAX = 1 << 16, FOOTPRINT_CURSORS = 16, FOOTPRINT_RECENT = 16 };
 
 struct footprint_range {
@@ -35,6 +38,7 @@ struct footprint_access {
     uint64_t key;
     struct footprint_range range;
     bool reads, writes, for_update;
+    bool is_scan; /* it reads a b-tree without a prefix */
 };
 
 enum { FOOTPRINT_TREES = 48 };
@@ -48,7 +52,7 @@ struct footprint {                  /* all zeros: empty */
     struct footprint_access *items; /* owned, from malloc() */
     size_t n, capacity;
     bool unbounded;  /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
-    bool for_update; /* the caller sets it for each statement */
+    bool for_update; /* the caller sets it for each statement; see sqlite/for_update.c */
     /* For READ COMMITTED: FOR UPDATE and UPDATE lock all columns, and the next two are kept. */
     bool whole_rows;
     struct footprint_trees used;       /* the caller empties it for each statement */
@@ -57,15 +61,15 @@ struct footprint {                  /* all zeros: empty */
     /* The rest belongs to sqlite/footprint.c. */
     const void *rewritten; /* the cursor whose next insert replaces its current row */
     const void *
-        analyzed; /* the program, of a statement or a trigger, that the next two describe */
+        analyzed; /* the program, of a statement or a trigger, that the next three describe */
     uint64_t observed[FOOTPRINT_CURSORS], changed;
+    uint64_t claimed; /* its cursors that read FOR UPDATE */
+    bool claims;      /* the current opcode does */
     struct footprint_scan {
         const void *cursor; /* NULL: the slot is free */
         uint32_t item;
         uint8_t column;
         bool ascends;
-        bool
-            claims_rows; /* it reads an index FOR UPDATE, and has not visited the table */
     } scans[FOOTPRINT_CURSORS];
     uint32_t recent[FOOTPRINT_RECENT];
 };
@@ -73,8 +77,9 @@ struct footprint {                  /* all zeros: empty */
 /* Append what this thread's statements do from now on. NULL stops that. */
 void footprint_record(struct footprint *f);
 
-/* Add a hash of each row that they store or delete to *sum; NULL stops that. It omits virtual
- * tables, and rows that triggers insert, whose rowids are not reserved. It is in the log. */
+/* Add a hash of each row that they store, delete or read FOR UPDATE to *sum; NULL stops that. It
+ * omits virtual tables, and rows that triggers insert, whose rowids are not reserved. It is in
+ * the log. */
 void footprint_digest(uint64_t *sum);
 bool footprint_uses_undigested(const struct footprint *f);
 

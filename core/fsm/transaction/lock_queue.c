@@ -213,7 +213,11 @@ enum lock_result lock_queue_acquire(struct lock_queue *q, struct lock_owner *o,
 
     if (o->state == LOCK_ABORTED) return LOCK_LOST;
     CHECK(o->state == LOCK_RUNNING && !list_linked(&o->link) && !q->needs_review);
+    if (request->skips && (request->footprint->unbounded ||
+                           (q->table.exclusive && q->table.exclusive != o->set)))
+        return LOCK_UNDECIDED;
     lock_table_want(&q->table, o->set, request->footprint);
+    if (request->skips) o->set->ticket = 0;
     o->set->is_ordered = request->is_ordered;
     struct lock_owner *blocker =
         request->skips

@@ -31,10 +31,11 @@ enum lock_loss {
 
 enum lock_result {
     LOCK_GRANTED,
-    LOCK_OUTDATED, /* granted, but the snapshot lacks a change to those rows */
-    LOCK_REFUSED,  /* it would have to wait; nothing has changed */
-    LOCK_WAITS,    /* the owner is WAITING, or already woken */
-    LOCK_LOST      /* the owner is ABORTED */
+    LOCK_OUTDATED,  /* granted, but the snapshot lacks a change to those rows */
+    LOCK_REFUSED,   /* it would have to wait; nothing has changed */
+    LOCK_UNDECIDED, /* likewise; see lock_request.skips */
+    LOCK_WAITS,     /* the owner is WAITING, or already woken */
+    LOCK_LOST       /* the owner is ABORTED */
 };
 
 struct lock_request {
@@ -42,7 +43,9 @@ struct lock_request {
     uint64_t base;     /* the log index of its snapshot */
     uint64_t until_ms; /* the end of its wait */
     bool nowait;
-    bool skips; /* with nowait: it also refuses LOCK_OUTDATED, and spares the patient */
+    /* With nowait: it also refuses LOCK_OUTDATED, spares the patient, and passes waiters. A lock
+     * on everything says nothing about a row: that gives LOCK_UNDECIDED. */
+    bool skips;
     bool is_ordered; /* as in lock_set */
 };
 

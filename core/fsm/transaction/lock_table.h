@@ -32,22 +32,23 @@ struct lock_set {             /* of one transaction */
     bool
         is_ordered; /* the log orders it with others of this kind, so it shares their keys */
 
+    uint64_t ticket; /* orders the sets that want something; with 0, it yields to none */
+
     /* The rest belongs to lock_table.c. */
     struct list link; /* in open or committed */
     struct lock_chunk *chunks;
     struct lock *wanted;
     size_t n_locks;
-    uint64_t ticket; /* orders the sets that want something */
     uint64_t opened_at, committed_at;
 };
 
 struct lock_table {
     size_t committed_bytes, committed_max_bytes;
+    struct lock_set *exclusive; /* it holds SCOPE_ALL; may be NULL */
 
     /* The rest belongs to lock_table.c. */
     struct list open, committed; /* the oldest first */
     size_t n_committed, n_wanting_all;
-    struct lock_set *exclusive;
     uint64_t tickets;
     uint64_t newest, newest_exclusive;      /* indexes of commits */
     struct lock *buckets[LOCK_TABLE_SLOTS]; /* of the open sets */

@@ -32,12 +32,14 @@ struct withheld {
     size_t max_bytes;
 };
 
-static bool locking_has_hint(const struct visit *v)
+/* Whether a statement has that hint, or one that follows it in the enum. */
+static bool locking_has_hint(const struct visit *v, enum sql_lock_hint least)
 {
     const struct db_stmt *first = v->req->stmts + v->o.first;
 
     for (const struct db_stmt *s = first; s < first + v->o.n; s++)
-        if (!order_repeats_sql(v->req, s) && sql_lock_hint(s->sql, s->sql + s->sql_len))
+        if (!order_repeats_sql(v->req, s) &&
+            sql_lock_hint(s->sql, s->sql + s->sql_len) >= least)
             return true;
     return false;
 }
@@ -157,10 +159,14 @@ enum err locking_begin_at_hint(struct visit *v)
     struct transaction *t = v->t;
     const Rqlite__QueryRequest *q = v->c->request;
 
+    /* A writer has its turn, but must not be given a row that it has asked to avoid. */
+    const bool writes = transaction_holds_lease(t) || private_has_written(t->db);
+
     /* rqlite-run, which orders rowids, relies on its snapshot and on the lease. */
-    if (transaction_holds_lease(t) || v->o.end != ORDER_GOES_ON || !locking_has_hint(v) ||
-        (v->o.how & HOW_READS_ONLY) || v->req->describes || private_has_written(t->db) ||
-        q->snapshot_index || q->keep_snapshot || q->ordered_rowids)
+    if (v->o.end != ORDER_GOES_ON ||
+        !locking_has_hint(v, writes ? SQL_NOWAIT : SQL_FOR_UPDATE) ||
+        (v->o.how & HOW_READS_ONLY) || v->req->describes || q->snapshot_index ||
+        q->keep_snapshot || q->ordered_rowids)
         return ERR_OK;
     enum err e = locking_begin(v);
 
@@ -429,7 +435,8 @@ bool locking_withholds(const struct visit *v)
     /* A client that cannot write must not delay writers. */
     return v->t->locking->takes_locks ||
            (v->t->kind == TX_READ_COMMITTED && v->t->record.steps.n > 0) ||
-           (!(v->o.how & HOW_READS_ONLY) && (!v->o.queries || locking_has_hint(v)));
+           (!(v->o.how & HOW_READS_ONLY) &&
+            (!v->o.queries || locking_has_hint(v, SQL_FOR_UPDATE)));
 }
 
 static enum err locking_deliver(struct visit *v, struct results_writer *w)

@@ -27,7 +27,11 @@ struct skip_locked {
 
     /* The query with the hint, and places in it. Those from where on may be NULL. */
     const char *start, *end, *from, *after_table, *after_where;
-    const char *where, *limit, *limit_end, *offset, *offset_end;
+    const char *where, *limit, *after_limit, *offset;
+    bool
+        comma; /* LIMIT has the offset first, so the last three are of the other number */
+    const char *of; /* the hint's list of tables, or NULL */
+    bool joins;
     struct db_token table, alias;
     struct texts key; /* the columns that identify a row of that table */
     struct footprint footprint;
@@ -44,6 +48,10 @@ static void skip_locked_narrow(struct skip_locked *s)
 
     for (; sql_token(&at, end, &t) && !sql_lock_hint(hint, t.at); hint = at)
         level += (*t.at == '(') - (*t.at == ')');
+    const char *words = memmem(hint, (size_t)(end - hint), "/*", 2);
+
+    for (words = words ? words + 2 : end; sql_token(&words, end, &t) && *t.at != '*';)
+        if (!s->of && sql_token_is(&t, "of")) s->of = words;
     for (at = s->start; sql_token(&at, end, &t) && s->end == end;) {
         if (t.at >= hint && depth == level && (*t.at == ')' || *t.at == ';'))
             s->end = t.at;
@@ -52,28 +60,46 @@ static void skip_locked_narrow(struct skip_locked *s)
     }
 }
 
-static bool skip_locked_read_table(struct skip_locked *s, const char **at)
+static bool skip_locked_is_listed(const struct skip_locked *s,
+                                  const struct db_token *alias)
 {
-    struct db_token t;
+    char *name = s->of ? sql_token_text(alias) : NULL;
+    const char *at = s->of;
+    bool found = !s->of, more = name;
+
+    for (struct db_token t; more && !found && sql_token(&at, s->end, &t);) {
+        found = sql_token_names(&t, name);
+        more = sql_take(&at, s->end, ",") || sql_take(&at, s->end, ".");
+    }
+    free(name);
+    return found;
+}
+
+/* A term of FROM. The first table that the hint covers identifies the rows. */
+static void skip_locked_read_table(struct skip_locked *s, const char *at)
+{
+    struct db_token table, t;
 
     do
-        if (!sql_token(at, s->end, &s->table) || *s->table.at == '(') return false;
-    while (sql_take(at, s->end, "."));
-    const char *next = *at;
+        if (!sql_token(&at, s->end, &table) || *table.at == '(') return;
+    while (sql_take(&at, s->end, "."));
+    const char *next = at;
+
+    if (s->after_table || sql_take(&next, s->end, "(")) return;
     const bool named = sql_take(&next, s->end, "as");
     const bool aliased = sql_token(&next, s->end, &t) && (named || sql_token_is_name(&t));
 
-    s->alias = aliased ? t : s->table;
-    s->after_table = *at = aliased ? next : *at;
-    return true;
+    if (!skip_locked_is_listed(s, aliased ? &t : &table)) return;
+    s->table = table;
+    s->alias = aliased ? t : table;
+    s->after_table = aliased ? next : at;
 }
 
-/* False if a row of its result may not belong to one row of its first table. */
+/* False if a row of its result may not belong to one row of that table. */
 static bool skip_locked_parse(struct skip_locked *s)
 {
-    static const char *const refused[] = {"distinct", "group",  "over",
-                                          "window",   "right",  "full",
-                                          "union",    "except", "intersect"};
+    static const char *const refused[] = {"group", "over",  "window", "right",
+                                          "full",  "union", "except", "intersect"};
     ptrdiff_t depth = 0;
 
     skip_locked_narrow(s);
@@ -86,28 +112,30 @@ static bool skip_locked_parse(struct skip_locked *s)
             if ((depth == 0 || sql_token_is(&t, "over")) && sql_token_is(&t, refused[i]))
                 return false;
         if (depth > 0) continue;
+        if (sql_token_is(&t, "distinct") && !sql_take(&at, s->end, "from")) return false;
+        if (sql_token_is(&t, "left") && !s->after_table) return false;
         if (!s->after_where && (sql_token_is(&t, "order") || sql_token_is(&t, "limit")))
             s->after_where = last;
         if (sql_token_is(&t, "where")) {
             s->where = at;
         } else if (sql_token_is(&t, "limit")) {
             s->limit = at;
-        } else if (s->limit && sql_token_is(&t, "offset")) {
-            s->limit_end = last;
+        } else if (s->limit && (sql_token_is(&t, "offset") || *t.at == ',')) {
+            s->after_limit = last;
             s->offset = at;
-        } else if (s->limit && *t.at == ',') {
-            s->offset = s->limit;
-            s->offset_end = last;
-            s->limit = at;
+            s->comma = *t.at == ',';
         } else if (!s->from && sql_token_is(&t, "from")) {
             s->from = t.at;
-            if (!skip_locked_read_table(s, &at)) return false;
+            skip_locked_read_table(s, at);
+        } else if (s->from && !s->where && !s->after_where &&
+                   (sql_token_is(&t, "join") || *t.at == ',')) {
+            s->joins = true;
+            skip_locked_read_table(s, at);
         }
     }
     if (!s->after_where) s->after_where = last;
-    if (!s->limit_end) s->limit_end = last;
-    if (!s->offset_end) s->offset_end = last;
-    return s->from;
+    if (!s->after_limit) s->after_limit = last;
+    return s->after_table;
 }
 
 /* Copies from *at to until, and adds the text. */
@@ -134,7 +162,7 @@ static void skip_locked_put_key(const struct skip_locked *s, struct buf *out,
                    column);
 }
 
-/* The query with each row's key as a further column, and times its limit. */
+/* The query with each row's key as a further column, and times the rows up to its limit. */
 static void skip_locked_put_candidates(const struct skip_locked *s, struct buf *out,
                                        size_t times)
 {
@@ -144,31 +172,36 @@ static void skip_locked_put_candidates(const struct skip_locked *s, struct buf *
     skip_locked_put_key(s, out, ")||','||quote(");
     buf_append_str(out, ")||')' ");
     if (s->limit) {
-        skip_locked_put(out, &at, s->limit, " (");
-        skip_locked_put(out, &at, s->limit_end, ")");
-        buf_printf(out, "*%zu ", times);
+        skip_locked_put(out, &at, s->limit, "");
+        buf_printf(
+            out,
+            " (SELECT iif(n < 0, n, CAST((n + max(o, 0)) * %zu AS INT)) FROM (SELECT 0+(",
+            times);
+        skip_locked_put(out, &at, s->after_limit, s->comma ? ") o, 0+(" : ") n, 0+(");
+        if (s->offset) at = s->offset;
+        skip_locked_put(out, &at, s->offset ? s->end : at, s->offset ? "\n" : "0");
+        buf_append_str(out, s->comma ? ") n))" : ") o))");
     }
     skip_locked_put(out, &at, s->end, "");
 }
 
-/* The query for n keys. A scan of an index would lock the rows that were skipped. */
+/* The query for n keys. A scan of an index would lock the rows that were skipped.
+ * Where whole rows are validated, WHERE only keeps its parameters, so its subqueries lock nothing. */
 static void skip_locked_put_limited(const struct skip_locked *s, struct buf *out,
                                     const char *keys, size_t n)
 {
     const char *at = s->start;
 
-    skip_locked_put(out, &at, s->after_table, " NOT INDEXED ");
-    if (s->where) skip_locked_put(out, &at, s->where, " (");
+    skip_locked_put(out, &at, s->after_table, " NOT INDEXED " FOOTPRINT_BY_KEY);
+    if (s->where)
+        skip_locked_put(out, &at, s->where,
+                        s->footprint.whole_rows && !s->joins ? " (1 OR " : " (");
     skip_locked_put(out, &at, s->after_where, s->where ? ") AND (" : " WHERE (");
     skip_locked_put_key(s, out, ",");
     buf_append_str(out, ") IN (");
     for (size_t i = 0; i < n; i++, keys = skip_locked_next(keys))
         buf_printf(out, "%s%s", i ? "," : "", keys);
     buf_append_str(out, ") ");
-    if (s->offset) {
-        skip_locked_put(out, &at, s->offset, " 0*(");
-        skip_locked_put(out, &at, s->offset_end, ")");
-    }
     skip_locked_put(out, &at, s->end, "");
 }
 
@@ -219,6 +252,24 @@ static void skip_locked_put_parameters(struct buf *out, const char *at, const ch
         if (strchr("?:@$", *t.at)) buf_printf(out, ", %.*s", (int)t.len, t.at);
 }
 
+/* The end of the statement's common table expressions that precede the query, if it has any. */
+static const char *skip_locked_after_with(const struct skip_locked *s)
+{
+    const char *at = s->whole->sql, *after = at;
+    ptrdiff_t depth = 0;
+
+    if (!sql_take(&at, s->start, "with")) return after;
+    for (struct db_token t; sql_token(&at, s->start, &t);) {
+        const char *next = at;
+
+        depth += (*t.at == '(') - (*t.at == ')');
+        if (depth > 0 || *t.at != ')' || sql_take(&next, s->start, "as")) continue;
+        after = at;
+        if (!sql_take(&next, s->start, ",")) break;
+    }
+    return after;
+}
+
 /* The candidates if times is not 0, or else the query for n keys. Two unused queries have the
  * other parameters of the statement, so that all keep their numbers. */
 static bool skip_locked_probe(struct skip_locked *s, size_t times, const char *keys,
@@ -226,9 +277,11 @@ static bool skip_locked_probe(struct skip_locked *s, size_t times, const char *k
 {
     struct db_stmt query = *s->whole;
     struct buf sql = {};
+    const char *at = query.sql, *after_with = skip_locked_after_with(s);
 
-    buf_append_str(&sql, "WITH rqlite_before AS (SELECT 0");
-    skip_locked_put_parameters(&sql, query.sql, s->start);
+    skip_locked_put(&sql, &at, after_with, after_with == at ? "WITH" : ",");
+    buf_append_str(&sql, " rqlite_before AS (SELECT 0");
+    skip_locked_put_parameters(&sql, at, s->start);
     buf_append_str(&sql, "), rqlite_query AS (");
     if (times)
         skip_locked_put_candidates(s, &sql, times);
@@ -267,7 +320,18 @@ static bool skip_locked_find_key(struct skip_locked *s, struct texts *rows)
     return found && skip_locked_probe(s, 0, NULL, 0, rows) && rows->n == 0;
 }
 
-/* Adds the keys to locked, if it gets the locks of their query at once. */
+/* A shared lock or a scan of another table says nothing about a row, so the statement waits for
+ * those. */
+static void skip_locked_keep_claims(struct footprint *f)
+{
+    size_t n = 0;
+
+    for (const struct footprint_access *a = f->items; a < f->items + f->n; a++)
+        if (a->writes || (a->for_update && !a->is_scan)) f->items[n++] = *a;
+    f->n = n;
+}
+
+/* Adds the keys to locked, unless another transaction has locked one of their rows. */
 static bool skip_locked_try(struct skip_locked *s, const char *keys, size_t n,
                             struct texts *locked)
 {
@@ -283,9 +347,10 @@ static bool skip_locked_try(struct skip_locked *s, const char *keys, size_t n,
                             &rows); /* the statement will report an error */
     footprint_record(NULL);
     buf_fini(&rows.bytes);
+    skip_locked_keep_claims(&s->footprint);
     if (s->error ||
-        row_locks_acquire(t->all->locks, &t->locking->locker, &request).result !=
-            LOCK_GRANTED)
+        row_locks_acquire(t->all->locks, &t->locking->locker, &request).result ==
+            LOCK_REFUSED)
         return false;
     for (size_t i = 0; i < n; i++, locked->n++, keys = skip_locked_next(keys))
         buf_append(&locked->bytes, keys, strlen(keys) + 1);

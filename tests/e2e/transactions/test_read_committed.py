@@ -97,6 +97,41 @@ def test_what_a_client_has_read_back_is_what_commits(db, write, query, other):
     assert db.query(query) == rows
 
 
+@pytest.mark.parametrize("action", ["DELETE FROM tree_copy", "UPDATE tree_copy SET v = 9"])
+def test_a_trigger_changes_the_row_that_the_client_has_read_back(db, action):
+    db.execute("INSERT INTO tree_copy(id) VALUES(10), (11)",
+               f"CREATE TRIGGER pick AFTER INSERT ON link BEGIN {action} WHERE id = (SELECT v FROM t WHERE id = 1); END")
+    writer = begin(db, "INSERT INTO link VALUES(1, 1)", "SELECT * FROM tree_copy")
+    Tx(db).run("BEGIN", add(1), "COMMIT")
+    assert writer.error("COMMIT").startswith("transaction conflict")
+
+
+def test_a_temp_table_keeps_its_rows(db):
+    writer = begin(db, "CREATE TEMP TABLE copy AS SELECT * FROM t", add(2))
+    Tx(db).run("BEGIN", add(1), "COMMIT")
+    assert writer.error(read(1)).startswith("transaction conflict")
+
+
+LOCKS_FIRST_ROW = ["SELECT id FROM t WHERE id = 1 FOR UPDATE", "SELECT 1 FROM t WHERE name = 'a' OR id = 7 ORDER BY -id FOR UPDATE",
+                   "SELECT count(*) FROM (SELECT id FROM t WHERE name = 'a' FOR UPDATE)", "SELECT count(*) FROM (SELECT id FROM t FOR UPDATE)",
+                   "SELECT EXISTS(SELECT 1 FROM t WHERE name = 'a' FOR UPDATE)", "SELECT 'a' IN (SELECT name FROM t FOR UPDATE)",
+                   "SELECT * FROM (SELECT id FROM t WHERE name = 'a' LIMIT 1) FOR UPDATE", "SELECT id FROM t WHERE id = 1 FOR UPDATE SKIP LOCKED",
+                   "WITH l AS (SELECT id FROM t WHERE name = 'a' FOR UPDATE) INSERT INTO child(t) SELECT id FROM l"]
+
+
+def test_for_update_locks_and_validates_whole_rows(db):
+    for query in LOCKS_FIRST_ROW:
+        holder = begin(db, query, read(1))
+        assert "(NOWAIT)" in Connection(db).error(read(1) + " FOR UPDATE NOWAIT"), query
+        Tx(db).run("BEGIN", add(1), "COMMIT")
+        assert holder.error("UPDATE t SET v = 0 WHERE id = 1", "COMMIT").startswith("transaction conflict"), query
+
+
+def test_a_comment_in_prose_is_no_hint(db):
+    begin(db, read(1) + " /* for update of t */")
+    assert begin(db).run(read(1) + " FOR UPDATE NOWAIT") == [[10]]
+
+
 def test_rows_that_triggers_insert_do_not_conflict(db):
     writers = [begin(db, f"UPDATE tree SET v = 1 WHERE id = {key}", read(1)) for key in (1, 2)]
     for writer in writers:

@@ -4,7 +4,7 @@ import pytest
 from conftest import CALM
 from json_connection import Connection
 from test_read_committed import BEGIN, IMPATIENT, begin
-from test_row_locks import PATIENT, locks, pool
+from test_row_locks import PATIENT, locks, pool, wait_waiters
 from test_transactions import COUNT, Tx, figures
 
 __all__ = ["pool"]
@@ -13,6 +13,8 @@ SCHEMA = f"""CREATE TABLE job(id INTEGER PRIMARY KEY, state, rank); CREATE INDEX
     {COUNT % 40} INSERT INTO job SELECT i, 'new', -i FROM n;
     CREATE TABLE detail(id INTEGER PRIMARY KEY, text); INSERT INTO detail SELECT id, 'd' || id FROM job;
     CREATE TABLE keyed("a b", n, state, PRIMARY KEY("a b", n)) WITHOUT ROWID; INSERT INTO keyed SELECT 'it''s', id, state FROM job;
+    CREATE TABLE queue(id INTEGER PRIMARY KEY, paused); INSERT INTO queue VALUES(1, 0), (2, 0);
+    CREATE TABLE grown(id INTEGER PRIMARY KEY); INSERT INTO grown VALUES(1), (2); ANALYZE grown; INSERT INTO grown SELECT id FROM job WHERE id > 2;
     CREATE VIEW open_job AS SELECT * FROM job WHERE state = 'new'"""
 SKIP = " FOR UPDATE SKIP LOCKED"
 NEXT = "SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1" + SKIP
@@ -28,7 +30,7 @@ QUERIES = [  # a statement, and the first values that three transactions get
     (NEXT, [[1], [2], [3]]),
     ("SELECT id FROM job WHERE state = 'new' OR state = 'x' ORDER BY rank LIMIT 2 /* for update skip locked */ -- c", [[40, 39], [38, 37], [36, 35]]),
     (["SELECT j.id FROM main.job AS j WHERE id > ? ORDER BY 1 LIMIT ? OFFSET ?" + SKIP, 4, 1, 0], [[5], [6], [7]]),
-    ("SELECT id FROM job j ORDER BY id LIMIT 3, 1" + SKIP, [[4], [5], [6]]),
+    ("SELECT id FROM job j ORDER BY id LIMIT 3, 1" + SKIP, [[4], [8], [12]]),
     (["SELECT id FROM job WHERE id > :n AND state = :s ORDER BY id LIMIT :n" + SKIP, {"n": 1, "s": "new"}], [[2], [3], [4]]),
     ("SELECT id FROM job WHERE id < 3" + SKIP + ";", [[1, 2], [], []]),
     ("SELECT text FROM job JOIN detail USING(id) ORDER BY job.id LIMIT 1 FOR UPDATE OF job SKIP LOCKED", [["d1"], ["d2"], ["d3"]]),
@@ -36,6 +38,16 @@ QUERIES = [  # a statement, and the first values that three transactions get
     ([f"UPDATE job SET state = ? WHERE id = (SELECT id FROM job WHERE state = ? ORDER BY id LIMIT 1{SKIP}) RETURNING id + ?", "done", "new", 100],
      [[101], [102], [103]]),
     (f"WITH c AS ({NEXT}) DELETE FROM job WHERE id IN c RETURNING id", [[1], [2], [3]]),
+    ("SELECT id FROM job WHERE 1 IN (SELECT id FROM queue WHERE paused = 0) ORDER BY id LIMIT 1" + SKIP, [[1], [2], [3]]),
+    ("SELECT j.id FROM queue JOIN job j ON queue.id = 1 ORDER BY j.id LIMIT 1 for update of J skip locked", [[1], [2], [3]]),
+    (f"SELECT j.id FROM ({NEXT}) j JOIN queue ON queue.id = 1", [[1], [2], [3]]),
+    ("SELECT job.id * 10 + queue.id FROM job, queue ORDER BY 1 LIMIT 2 OFFSET 1 FOR UPDATE OF job SKIP LOCKED", [[12, 21], [32, 41], [52, 61]]),
+    ("SELECT id FROM grown ORDER BY id LIMIT 3" + SKIP, [[1, 2, 3], [4, 5, 6], [7, 8, 9]]),
+    (f"UPDATE job SET state = 'done' WHERE state = 'new' AND id IN ({NEXT}) RETURNING id", [[1], [2], [3]]),
+    ("SELECT id FROM job WHERE state IS DISTINCT FROM 'done' ORDER BY id FOR NO KEY UPDATE SKIP LOCKED LIMIT 1", [[1], [2], [3]]),
+    ([f"WITH c(s) AS (SELECT ?), n AS (SELECT id FROM job WHERE state IN c ORDER BY id LIMIT ?{SKIP}) SELECT * FROM n", "new", 1], [[1], [2], [3]]),
+    ("SELECT job.id FROM json_each('[1,2]') e JOIN job ON job.id = e.value ORDER BY 1 LIMIT 1" + SKIP, [[1], [2], []]),
+    ("SELECT id FROM job WHERE id < 3 LIMIT 9223372036854775807" + SKIP, [[1, 2], [], []]),
 ]
 
 
@@ -49,6 +61,39 @@ def test_each_transaction_gets_other_rows_without_waiting(db, opening):
         for worker in workers:
             worker.run("ROLLBACK")
     assert locks(db)["waits"] == 0
+
+
+def test_a_subquery_of_its_condition_does_not_wait_at_read_committed(db):
+    begin(db, NEXT, "UPDATE job SET state = 'running' WHERE id = 1")
+    query = "SELECT id FROM job WHERE rank NOT IN (SELECT rank FROM job WHERE state = 'running') ORDER BY id LIMIT 1"
+    assert begin(db, IMPATIENT).run(query + SKIP) == [[2]]
+
+
+@pytest.mark.parametrize("earlier", [[], ["BEGIN IMMEDIATE"], ["BEGIN", "INSERT INTO queue(paused) VALUES(1)"]], ids=["autocommit", "immediate", "writer"])
+def test_a_locked_row_is_never_returned(db, earlier):
+    holder, other = begin(db, NEXT), Connection(db)
+    other.run(IMPATIENT, *earlier)
+    assert "(NOWAIT)" in other.error("SELECT id FROM job WHERE id = 1 FOR UPDATE NOWAIT")
+    assert other.run(NEXT) == [[2]]
+    assert other.run(f"UPDATE job SET state = 'done' WHERE id = ({NEXT}) RETURNING id") == [[2]]
+    if earlier:
+        other.run("COMMIT")
+    holder.run("UPDATE job SET state = 'done' WHERE id = 1", "COMMIT")
+    assert db.query("SELECT id FROM job WHERE state = 'done' ORDER BY id") == [[1], [2]]
+
+
+def test_free_rows_are_not_hidden_by_a_waiter_or_by_a_wide_lock(db, pool):
+    holder, waiter = begin(db, NEXT), begin(db)
+    waiting = pool.submit(waiter.run, "CREATE TABLE new(a)")
+    wait_waiters(db)
+    assert Connection(db).run(NEXT) == [[2]]
+    holder.run("ROLLBACK")
+    waiting.result()
+    assert begin(db, IMPATIENT).error(NEXT).startswith("database is locked")
+    waiter.run("ROLLBACK")
+    unindexed = "SELECT job.id FROM job CROSS JOIN detail ON text = 'd' || job.id ORDER BY job.id LIMIT 1" + SKIP
+    begin(db, unindexed)
+    assert begin(db, IMPATIENT).error(unindexed).startswith("database is locked")
 
 
 def test_a_query_whose_rows_have_no_key_waits(db):

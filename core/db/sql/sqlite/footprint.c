@@ -10,6 +10,8 @@
 
 enum { FOOTPRINT_COLUMNS = 8, FOOTPRINT_REGISTERS = 512, FOOTPRINT_SHARED_BIT = 61 };
 
+enum { FOOTPRINT_FOR_UPDATE = 0x100 }; /* in P5 of the opcodes that for_update.c adds */
+
 void footprint_record(struct footprint *f)
 {
     footprint_here = f;
@@ -17,12 +19,15 @@ void footprint_record(struct footprint *f)
 }
 
 static _Thread_local uint64_t *footprint_sum;
+/* The b-trees into which the triggers of the digested statement have inserted. */
+static _Thread_local struct footprint_trees footprint_unreserved;
 
 void footprint_digest(uint64_t *sum)
 {
     static struct footprint none = {.unbounded = true}; /* it only enables the hooks */
 
     footprint_sum = sum;
+    footprint_unreserved.n = 0;
     if (footprint_here == (sum ? NULL : &none)) footprint_here = sum ? &none : NULL;
 }
 
@@ -106,6 +111,7 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
     const Op *record = footprint_find_update(v, &insert);
 
     f->analyzed = v->aOp;
+    f->claimed = 0;
     memset(f->observed, 0, sizeof f->observed);
     if (record) {
         memset(read, 0, (size_t)v->nMem + 1);
@@ -116,7 +122,9 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
     for (const Op *op = v->aOp; op < end; op++) {
         if (op->opcode == OP_RowData && op->p1 < FOOTPRINT_CURSORS)
             f->observed[op->p1] = FOOTPRINT_ALL;
-        if (op->opcode != OP_Column) continue;
+        if (op->opcode == OP_Noop && op->p5 == FOOTPRINT_FOR_UPDATE)
+            f->claimed |= footprint_bit(op->p1);
+        if (op->opcode != OP_Column || (op->p5 & FOOTPRINT_FOR_UPDATE)) continue;
         if (record) {
             bool own = op->p1 == insert->p1 && op->p2 < record->p2;
             bool stored = op->p3 >= record->p1 && op->p3 < record->p1 + record->p2;
@@ -130,6 +138,8 @@ static void footprint_analyze(struct footprint *f, const Vdbe *v)
         }
         if (op->p1 < FOOTPRINT_CURSORS) f->observed[op->p1] |= footprint_bit(op->p2);
     }
+    /* A hint that belongs to no SELECT applies to the whole statement. */
+    if (!f->claimed && !v->pFrame) f->claimed = UINT64_MAX;
     f->changed = record ? 0 : FOOTPRINT_ALL & ~FOOTPRINT_EXISTS;
     for (int i = 0; record && i < record->p2; i++)
         if (!(copied & footprint_bit(i)) || assigned[record->p1 + i])
@@ -270,7 +280,7 @@ static struct footprint_access *footprint_add(struct footprint *f, u64 key, u64 
     f->items[f->n] = (struct footprint_access){.key = key,
                                                .range = {mask, INT64_MIN, INT64_MAX},
                                                .reads = true,
-                                               .for_update = f->for_update};
+                                               .for_update = f->claims};
     return &f->items[f->n++];
 }
 
@@ -311,16 +321,20 @@ static struct footprint_access *footprint_read_prefix(struct footprint *f,
                                                       const VdbeCursor *c,
                                                       const Mem *values, int n, u64 mask)
 {
-    if (!f->for_update) return footprint_add(f, footprint_prefix(c, values, n), mask);
-    if (f->whole_rows) mask = FOOTPRINT_ALL;
-    return footprint_add(f, footprint_write_prefixes(f, c, values, n, FOOTPRINT_CLAIM),
-                         mask | FOOTPRINT_CLAIM);
+    const u64 key = f->claims ? footprint_write_prefixes(f, c, values, n, FOOTPRINT_CLAIM)
+                              : footprint_prefix(c, values, n);
+
+    if (f->claims) mask = (f->whole_rows ? FOOTPRINT_ALL : mask) | FOOTPRINT_CLAIM;
+    struct footprint_access *a = footprint_add(f, key, mask);
+
+    if (a) a->is_scan = n == 0;
+    return a;
 }
 
 static void footprint_read_row(struct footprint *f, u64 tree, i64 rowid, u64 mask)
 {
-    if (f->for_update) footprint_write_prefix(f, tree, FOOTPRINT_CLAIM, &rowid);
-    if (f->for_update && f->whole_rows) mask = FOOTPRINT_ALL;
+    if (f->claims) footprint_write_prefix(f, tree, FOOTPRINT_CLAIM, &rowid);
+    if (f->claims && f->whole_rows) mask = FOOTPRINT_ALL;
     footprint_add(f, row_add(tree, ROW_INTEGER, (u64)rowid), mask);
 }
 
@@ -498,80 +512,15 @@ static void footprint_begin_scan(struct footprint *f, const Vdbe *v, const Op *o
     if (!c->isTable) n = MIN(n, footprint_width(c));
     struct footprint_access *a =
         footprint_read_prefix(f, c, values, n, footprint_observed(f, v, op->p1));
-    const bool is_lookup = !c->isTable && n == footprint_width(c);
 
-    if (!a || (is_lookup && !f->for_update)) return;
-    if (!c->isTable && !is_lookup && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
+    if (!a || (!c->isTable && n == footprint_width(c))) return;
+    if (!c->isTable && (c->pKeyInfo->aSortFlags[n] & KEYINFO_ORDER_DESC))
         ascends = !ascends;
-    if (!is_lookup && n < given && footprint_integer(&values[n], &start))
+    if (n < given && footprint_integer(&values[n], &start))
         *(ascends ? &a->range.low : &a->range.high) = start;
     /* A scan that loses its slot keeps its open end. */
-    f->scans[op->p1 % FOOTPRINT_CURSORS] = (struct footprint_scan){
-        c, (uint32_t)f->n - 1, (uint8_t)n, ascends, f->for_update && !c->isTable};
-}
-
-/* --- covering indexes --------------------------------------------------------------- */
-
-/* NULL unless the b-tree is an index other than the key of a WITHOUT ROWID table. */
-static Index *footprint_find_index(const Vdbe *v, Pgno root)
-{
-    for (HashElem *e = sqliteHashFirst(&v->db->aDb[0].pSchema->idxHash); e;
-         e = sqliteHashNext(e)) {
-        Index *index = sqliteHashData(e);
-
-        if (index->tnum == root) return index->pTable->tnum == root ? NULL : index;
-    }
-    return NULL;
-}
-
-/* Reads the row of a WITHOUT ROWID table to which the n values of an index entry belong. */
-static void footprint_claim_by_key(struct footprint *f, const VdbeCursor *c, Index *index,
-                                   const Mem *values, int n)
-{
-    const Index *primary = sqlite3PrimaryKeyIndex(index->pTable);
-    u64 key = footprint_root(primary->tnum);
-    i64 next;
-
-    for (int i = 0; i < primary->nKeyCol && i < FOOTPRINT_COLUMNS; i++) {
-        const int at = sqlite3TableColumnToIndex(index, primary->aiColumn[i]);
-
-        if (at < 0 || at >= n) return;
-        footprint_write_prefix(f, key, FOOTPRINT_CLAIM,
-                               footprint_integer(&values[at], &next) ? &next : NULL);
-        key = footprint_extend(key, &values[at], c->pKeyInfo->aColl[at]);
-    }
-    footprint_add(f, key,
-                  (f->whole_rows ? FOOTPRINT_ALL : FOOTPRINT_EXISTS) | FOOTPRINT_CLAIM);
-}
-
-static void footprint_claim_row(struct footprint *f, const Vdbe *v,
-                                struct footprint_scan *s)
-{
-    const VdbeCursor *c = s->cursor;
-    Index *index = footprint_find_index(v, c->pgnoRoot);
-    Mem values[FOOTPRINT_COLUMNS];
-    i64 rowid;
-
-    s->claims_rows = index != NULL;
-    if (!index || c->nullRow || c->uc.pCursor->eState != CURSOR_VALID) return;
-    const int n = footprint_decode_entry(c->uc.pCursor, values);
-
-    if (n < s->column || footprint_prefix(c, values, s->column) != f->items[s->item].key)
-        return;
-    if (!HasRowid(index->pTable))
-        footprint_claim_by_key(f, c, index, values, n);
-    else if (sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
-        footprint_read_row(f, footprint_root(index->pTable->tnum), rowid,
-                           FOOTPRINT_EXISTS);
-}
-
-/* A query FOR UPDATE that an index covers must exclude one that finds the row another way. Steps
- * have no hook, so this runs for each row that is returned or sorted. */
-static void footprint_claim_rows(struct footprint *f, const Vdbe *v)
-{
-    if (!f->for_update) return;
-    for (struct footprint_scan *s = f->scans; s < f->scans + FOOTPRINT_CURSORS; s++)
-        if (s->cursor && s->claims_rows) footprint_claim_row(f, v, s);
+    f->scans[op->p1 % FOOTPRINT_CURSORS] =
+        (struct footprint_scan){c, (uint32_t)f->n - 1, (uint8_t)n, ascends};
 }
 
 /* --- opcodes ------------------------------------------------------------------------ */
@@ -623,7 +572,6 @@ static void footprint_use_cursor(struct footprint *f, const Vdbe *v, const Op *o
     if (!footprint_is_tracked(v, c)) return;
     switch (op->opcode) {
     case OP_DeferredSeek:
-        f->scans[op->p1 % FOOTPRINT_CURSORS].claims_rows = false;
         if (!c->nullRow && c->uc.pCursor->eState == CURSOR_VALID &&
             sqlite3VdbeIdxRowid(v->db, c->uc.pCursor, &rowid) == SQLITE_OK)
             footprint_read_row(f, footprint_tree(v->apCsr[op->p3]), rowid,
@@ -685,7 +633,20 @@ static bool footprint_is_digested(const Vdbe *v, const Op *op)
            (!v->pFrame || op->opcode != OP_Insert || (op->p5 & OPFLAG_ISUPDATE));
 }
 
-/* In a trigger, a row may have a rowid that is not reserved. */
+/* The SQL function to which for_update.c passes each row. */
+static void footprint_digest_values(sqlite3_context *context, int n, Mem **values)
+{
+    u64 hash = ROW_K2;
+
+    (void)context;
+    if (!footprint_sum) return;
+    for (int i = 0; i < n; i++)
+        hash =
+            footprint_extend(hash + (u64)sqlite3_value_type(values[i]), values[i], NULL);
+    *footprint_sum += hash;
+}
+
+/* A row that a trigger has inserted may get another rowid, unless it is in TEMP. */
 static void footprint_digest_row(const Vdbe *v, const Op *op)
 {
     const VdbeCursor *c = v->apCsr[op->p1];
@@ -693,10 +654,16 @@ static void footprint_digest_row(const Vdbe *v, const Op *op)
     Mem values[FOOTPRINT_COLUMNS];
     u64 hash = ROW_K2;
     i64 rowid = 0;
+    const bool is_temp = c && c->eCurType == CURTYPE_BTREE && !c->isEphemeral &&
+                         c->iDb == 1 && c->pgnoRoot != SCHEMA_ROOT;
 
-    if (!footprint_is_digested(v, op) || !footprint_is_tracked(v, c) ||
+    if (v->db->nVdbeExec != 1 || !(is_temp || footprint_is_tracked(v, c)) ||
         (flags & OPFLAG_ISNOOP) || (!c->isTable && !(flags & OPFLAG_NCHANGE)))
         return;
+    if (!is_temp && !footprint_is_digested(v, op)) {
+        footprint_add_tree(&footprint_unreserved, c->pgnoRoot);
+        return;
+    }
     if (op->opcode != OP_Delete) {
         if (!(flags & OPFLAG_PREFORMAT))
             hash = row_bytes(v->aMem[op->p2].z, (size_t)v->aMem[op->p2].n);
@@ -709,7 +676,9 @@ static void footprint_digest_row(const Vdbe *v, const Op *op)
         for (int i = 0; i < MIN(n, footprint_width(c)); i++)
             hash = footprint_extend(hash, &values[i], c->pKeyInfo->aColl[i]);
     }
-    *footprint_sum += row_add(hash, ROW_INTEGER, v->pFrame ? 0 : (u64)rowid);
+    if (v->pFrame && !is_temp && footprint_has_tree(&footprint_unreserved, c->pgnoRoot))
+        rowid = 0;
+    *footprint_sum += row_add(hash, ROW_INTEGER, (u64)rowid);
 }
 
 static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *op)
@@ -718,8 +687,7 @@ static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *o
     switch (op->opcode) {
     case OP_Transaction:
     case OP_SetCookie:
-    case OP_Clear:
-    case OP_ResultRow: return;
+    case OP_Clear: return;
     case OP_VUpdate: f->used.opaque = f->undigested.opaque = true; return;
     case OP_VFilter:
         f->used.opaque |= v->apCsr[op->p1]->uc.pVCur->pVtab->pModule->xUpdate != NULL;
@@ -753,18 +721,17 @@ __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
     if (f->whole_rows) footprint_note_trees(f, v, op);
     /* Nested statements belong to a virtual table, or to a schema change. */
     if (f->unbounded || v->db->nVdbeExec != 1) return;
+    if (op->opcode == OP_Transaction) {
+        f->analyzed = f->rewritten = NULL;
+        return;
+    }
+    if (f->for_update) footprint_analyze(f, v);
+    f->claims = f->for_update && (f->claimed & footprint_bit(op->p1));
     switch (op->opcode) {
-    case OP_Transaction: f->analyzed = f->rewritten = NULL; break;
     case OP_SetCookie: f->unbounded = op->p1 == 0; break;
     case OP_Clear: f->unbounded = op->p2 == 0; break;
     case OP_VUpdate: footprint_write_virtual(f, v, op); break;
     case OP_VFilter: footprint_read_virtual(f, v, op); break;
-    case OP_ResultRow:
-    case OP_SorterInsert: footprint_claim_rows(f, v); break;
-    case OP_IdxInsert: /* it also sorts, for LIMIT */
-        if (v->readOnly) footprint_claim_rows(f, v);
-        footprint_use_cursor(f, v, op);
-        break;
     case OP_SeekScan: /* it may skip the seek that follows it */
         footprint_use_cursor(f, v, op + 1);
         break;
