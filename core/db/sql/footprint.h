@@ -55,6 +55,8 @@ struct footprint {                  /* all zeros: empty */
     bool for_update; /* the caller sets it for each statement; see sqlite/for_update.c */
     /* For READ COMMITTED: FOR UPDATE and UPDATE lock all columns, and the next two are kept. */
     bool whole_rows;
+    bool
+        bounds_truncation; /* as a write of its b-trees, which misses plain lookups in them */
     struct footprint_trees used;       /* the caller empties it for each statement */
     struct footprint_trees undigested; /* they have rows that footprint_digest() omits */
 

@@ -14,6 +14,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "core/base/conn_settings.h"
 #include "core/db/sql/classify.h"
 #include "core/fsm/apply/results.h"
 
@@ -152,6 +153,17 @@ static enum err locking_refresh(struct visit *v)
             "split it, or use BEGIN IMMEDIATE");
     if (!e) e = locking_count_memory(v);
     return e ? serve_abort(v, e) : ERR_OK;
+}
+
+enum err locking_check_request(const struct visit *v)
+{
+    if (v->o.end != ORDER_COMMIT || (v->req->conn_settings & CONN_STATEFUL) ||
+        !locking_has_hint(v, SQL_SKIP_LOCKED))
+        return ERR_OK;
+    return why_set(
+        v->why, ERR_INVALID,
+        "a statement that is sent with COMMIT cannot skip locked rows; the request was "
+        "not executed; send COMMIT in a request of its own");
 }
 
 enum err locking_begin_at_hint(struct visit *v)

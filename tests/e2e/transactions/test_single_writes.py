@@ -117,6 +117,17 @@ def test_a_write_of_another_column_does_not_wait_for_a_serializable_holder(db):
     holder.run(add(1), "COMMIT")
 
 
+@pytest.mark.parametrize("held", [read(9) + " FOR UPDATE", add(9)], ids=["read", "write"])
+def test_a_truncation_waits_only_for_holders_of_its_table(node, pool, held):
+    Connection(node.start(*PATIENT)).run(SCHEMA)  # foreign keys would make it delete row by row
+    holder = begin(node, held)
+    node.execute("DELETE FROM child")
+    waiting = pool.submit(node.execute, "DELETE FROM t")
+    wait_waiters(node)
+    holder.run("COMMIT")
+    assert waiting.result()[0]["rows_affected"] == 4
+
+
 def test_a_write_with_nowait_fails_at_once(db):
     holder = begin(db, add(1))
     assert "NOWAIT" in db.post("/db/execute", ["UPDATE t SET v = 0 WHERE id = (SELECT 1 /* FOR UPDATE NOWAIT */)"]).text

@@ -143,3 +143,9 @@ def test_workers_on_all_nodes_run_each_job_once(cluster, pool):
 
     assert sorted(job for jobs in pool.map(work, range(6)) for job in jobs) == list(range(1, 41))
     assert figures(leader)["conflicts"] == 0 and locks(leader)["waits"] == 0
+
+
+def test_a_request_that_also_commits_is_refused(db):
+    begin(db, NEXT)
+    response = db.post("/db/request?tx", [NEXT, "COMMIT"])
+    assert response.status == 400 and "cannot skip locked rows" in response.text

@@ -681,6 +681,17 @@ static void footprint_digest_row(const Vdbe *v, const Op *op)
     *footprint_sum += row_add(hash, ROW_INTEGER, (u64)rowid);
 }
 
+static void footprint_truncate(struct footprint *f, const Op *op)
+{
+    if (op->p2 != 0) return;
+    f->unbounded = !f->bounds_truncation;
+    if (op->p4type == P4_TABLE) return; /* truncate_report_rows() */
+    const u64 tree = footprint_root((Pgno)op->p1);
+
+    footprint_add(f, tree, FOOTPRINT_ALL | FOOTPRINT_CLAIM);
+    footprint_write_prefix(f, tree, FOOTPRINT_ALL, NULL);
+}
+
 static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *op)
 {
     f->used.opaque |= v->db->nVdbeExec != 1;
@@ -729,7 +740,7 @@ __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
     f->claims = f->for_update && (f->claimed & footprint_bit(op->p1));
     switch (op->opcode) {
     case OP_SetCookie: f->unbounded = op->p1 == 0; break;
-    case OP_Clear: f->unbounded = op->p2 == 0; break;
+    case OP_Clear: footprint_truncate(f, op); break;
     case OP_VUpdate: footprint_write_virtual(f, v, op); break;
     case OP_VFilter: footprint_read_virtual(f, v, op); break;
     case OP_SeekScan: /* it may skip the seek that follows it */
