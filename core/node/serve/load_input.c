@@ -9,6 +9,7 @@
 #include "core/base/gunzip.h"
 #include "core/base/io.h"
 #include "core/base/reclaim.h"
+#include "core/base/sql_lex.h"
 #include "core/base/text.h"
 #include "core/db/sql/dump_order.h"
 #include "core/db/sql/encoding.h"
@@ -191,11 +192,8 @@ enum err load_text_read(struct load_text **out, const struct load_input *in,
                        (size_t)(nul - t->data) + 1);
     if (encoding_check(t->data, t->len, why)) return why->code;
     t->len = sql_undo_windows(t->data, t->len);
-    const char *first = t->data;
-
-    if (!sql_first(&first, t->len))
-        return why_set(why, ERR_INVALID,
-                       "this text has no statement: is the file empty or truncated?");
+    if (sql_lex_space(t->data, t->len) == t->len)
+        return why_set(why, ERR_INVALID, "this text is empty: is the file truncated?");
     struct buf scratch = {0};
     enum err e = load_text_apply_options(out, options, in->scratch_dir, &scratch, why);
 

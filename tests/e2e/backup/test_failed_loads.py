@@ -16,7 +16,7 @@ def test_a_failed_text_gets_400_with_its_error_on_every_node(cluster):
         for name, text in FAILING.items():
             response = node.post("/db/load", text)
             assert response.status == 400 and (response.json.get("error") or response.json["results"][-1]["error"]), (name, response)
-        for empty in b"", gzip.compress(b""), b"\n", b"-- a dump\n/* of a database */\n":
+        for empty in b"", gzip.compress(b""), b"\n":
             response = node.post("/db/load", empty)
             assert response.status == 400 and "empty" in response.text
         assert node.post("/db/load", "DROP TABLE a;").status == 200

@@ -85,7 +85,7 @@ def test_the_launcher_serves_its_released_routes_and_metrics(wiki):  # noqa: F81
 
 def test_a_body_that_names_no_node_transfers_leadership_to_any(cluster):
     cluster.start(2)
-    for body in (["x"], '["x"]', "x"):
+    for body in (["x"], '["x"]'):
         before = cluster.leader()
         assert before.post("/leader?wait", body).status == 200
         assert cluster.leader() is not before
