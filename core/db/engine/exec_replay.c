@@ -157,7 +157,8 @@ struct commit_ids {
     bool rising;
 };
 
-/* Nothing is validated: a row whose ID is missing or taken gets SQLite's. A negated ID need not rise. */
+/* Nothing is validated: a row whose ID is missing or taken gets SQLite's. So does a single write's
+ * if later IDs have been committed, unless its ID is negated. */
 static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *table,
                                      int64_t own)
 {
@@ -170,8 +171,8 @@ static int64_t exec_choose_commit_id(struct program_ids *chooser, const char *ta
     ids->len -= PAIR_BYTES;
     const int64_t id = (int64_t)get_le64(pair + NUMBER_BYTES);
 
-    chooser->rising = ids->rising && id > 0;
-    return id > 0 ? id : (int64_t)(0 - (uint64_t)id);
+    if (id <= 0) return (int64_t)(0 - (uint64_t)id);
+    return ids->rising && id < own ? own : id;
 }
 
 void exec_run_with_commit_ids(struct run *r, void (*run)(struct run *r))
