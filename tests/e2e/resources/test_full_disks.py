@@ -190,7 +190,9 @@ def test_a4_the_feed_gives_way_to_a_snapshot_when_the_reserve_is_gone(make_node,
     assert node.post("/snapshot").status == 200
     node.execute(["UPDATE t SET b = ? WHERE n < 9", text()])  # more than the oldest file of the feed has
     os.truncate(node.in_data("reserve"), 0)
+    node.freeze()  # a node that sees the disk fill takes a snapshot while that still fits
     Filler(node).fill()
+    node.wake()
     answer = node.post("/snapshot")
     assert answer.status in (200, 204), answer
     node.wait_log("are given up: the disk is full")
