@@ -63,6 +63,14 @@ static void activity_show(struct session *s, const json_t *items,
     json_decref(result);
 }
 
+static void activity_show_warnings(const json_t *json)
+{
+    const json_t *warnings = json_object_get(json, "warnings");
+
+    for (size_t i = 0; json_is_string(json_array_get(warnings, i)); i++)
+        session_warn("%s", json_string_value(json_array_get(warnings, i)));
+}
+
 /* Fold the optional members into "state", to keep the table narrow. */
 static void activity_describe_state(json_t *item)
 {
@@ -89,13 +97,11 @@ void command_activity(struct session *s, const char *arg)
     }
     json_t *json = activity_get(s, "db/activity");
     const json_t *items = json_object_get(json, "activity");
-    const json_t *warnings = json_object_get(json, "warnings");
 
     for (size_t i = 0; i < json_array_size(items); i++)
         activity_describe_state(json_array_get(items, i));
     if (json) activity_show(s, items, columns);
-    for (size_t i = 0; json_is_string(json_array_get(warnings, i)); i++)
-        session_warn("%s", json_string_value(json_array_get(warnings, i)));
+    activity_show_warnings(json);
     json_decref(json);
 }
 
@@ -127,36 +133,14 @@ void command_cancel(struct session *s, const char *arg)
     buf_fini(&path);
 }
 
-/* A follower counts only the reads that it serves itself. */
-static void activity_name_leader(struct session *s)
-{
-    json_t *raft = activity_get(s, "status?key=store.raft");
-    const char *state = json_string_value(json_object_get(raft, "state"));
-
-    if (state && strcmp(state, "Leader") != 0) {
-        json_t *nodes = activity_get(s, "nodes");
-        const char *url =
-            json_string_value(json_object_get(command_find_leader(nodes), "api_addr"));
-
-        session_warn("this node is not the leader, and counts only its own reads; for "
-                     "other statements, run .top on the leader (%s)",
-                     url ? url : "not known now");
-        json_decref(nodes);
-    }
-    json_decref(raft);
-}
-
 static void activity_reset_top(struct session *s)
 {
-    const struct client_request request = {.method = "DELETE", .path = "db/statements"};
+    const struct client_request request = {.method = "DELETE",
+                                           .path = "db/statements?cluster"};
     struct client_reply reply;
 
-    if (session_send(s, &request, &reply)) {
-        if (reply.status == 204)
-            activity_name_leader(s);
-        else
-            session_fail_status(s, &reply);
-    }
+    if (session_send(s, &request, &reply) && reply.status != 204)
+        session_fail_status(s, &reply);
     client_reply_fini(&reply);
 }
 
@@ -165,7 +149,7 @@ void command_top(struct session *s, const char *arg)
     static const char *const columns[] = {
         "calls",           "total_time", "max_time", "wait_time", "rows",
         "full_scan_steps", "conflicts",  "errors",   "sql",       NULL};
-    char sort[32] = "", limit[10] = "10", path[80];
+    char sort[32] = "", limit[10] = "10", path[96];
     int n = 0;
 
     if (strcmp(arg, "reset") == 0) {
@@ -178,15 +162,14 @@ void command_top(struct session *s, const char *arg)
         session_fail(s, "usage: .top [COLUMN] [N], or .top reset");
         return;
     }
-    snprintf(path, sizeof path, "db/statements?sort=%s&limit=%s", sort, limit);
+    snprintf(path, sizeof path, "db/statements?cluster&sort=%s&limit=%s", sort, limit);
     json_t *json = activity_get(s, path);
 
     if (json_is_false(json_object_get(json, "enabled"))) {
-        session_fail(
-            s, "statement statistics are off on this node (-statement-stats=false)");
+        session_fail(s, "statement statistics are off (-statement-stats=false)");
     } else if (json) {
         activity_show(s, json_object_get(json, "statements"), columns);
-        activity_name_leader(s);
+        activity_show_warnings(json);
     }
     json_decref(json);
 }

@@ -135,7 +135,7 @@ int server_come_back(struct server *s);
 /* What the node does of its own accord: restoring, backing up, sending changes. */
 MUST_USE enum err server_start_chores(struct server *s, struct why *why);
 
-/* From now on metrics go to -otlp-endpoint; the last ones in server_close(). */
+/* From now on samples are taken, and metrics go to -otlp-endpoint; the last ones in server_close(). */
 MUST_USE enum err server_start_telemetry(struct server *s, struct why *why);
 
 /* Say that the node is there, then wait for a signal (ERR_OK) or for the node's end. */
@@ -159,6 +159,10 @@ bool server_close(struct server *s);
 
 /* Running requests end, within limits; safe to call twice. */
 void server_stop_http(struct server *s);
+
+/* Before the node starts, and after it has stopped. A failure is only logged. */
+void server_load_samples(struct server *s);
+void server_save_samples(struct server *s);
 
 /* A sole voter has no successor that would upload its last writes. */
 void server_finish_backup(struct server *s, uint64_t signalled_ms);

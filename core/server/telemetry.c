@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT */
-/* server: the steps of -otlp-endpoint [monitoring#opentelemetry]. */
+/* server: the steps of the samples [samples] and of -otlp-endpoint [monitoring#opentelemetry]. */
 #include <stdlib.h>
 
+#include "core/base/logger.h"
+#include "core/db/stats/timeline.h"
 #include "core/server/otlp.h"
 #include "core/server/about.h"
 #include "core/server/options.h"
 #include "core/server/server.h"
+#include "gateway/common/sampler.h"
 
 enum err server_plan_telemetry(struct server *s, struct why *why)
 {
@@ -33,5 +36,24 @@ enum err server_start_telemetry(struct server *s, struct why *why)
                                .attributes = getenv("OTEL_RESOURCE_ATTRIBUTES"),
                                .started_ns = s->status.started_wall_ns};
 
+    sampler_start(s->backend.sampler);
     return s->otlp ? otlp_start(s->otlp, &from, why) : ERR_OK;
+}
+
+void server_load_samples(struct server *s)
+{
+    struct why why;
+    enum err e = timeline_load(s->backend.audit.timeline, s->opt->data_dir, &why);
+
+    if (e && e != ERR_NOT_FOUND)
+        logger_info(s->logger, "rqlited", "discarding the saved samples: %s", why.text);
+}
+
+void server_save_samples(struct server *s)
+{
+    struct why why;
+
+    if (s->serving && !s->failed &&
+        timeline_save(s->backend.audit.timeline, s->opt->data_dir, &why))
+        logger_info(s->logger, "rqlited", "the samples were not saved: %s", why.text);
 }

@@ -623,11 +623,13 @@ paths:
       in: query
       description: The counter to sort by, in descending order.
       schema: {type: string, default: total_time, enum: [total_time, max_time, wait_time, calls, rows, full_scan_steps, conflicts, errors]}
+    - {$ref: '#/components/parameters/cluster'}
     - {$ref: '#/components/parameters/limit'}
     - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/timeout'}
     get:
       operationId: statementStats
-      summary: Show this node's statement statistics
+      summary: Show statement statistics
       x-permissions: [status]
       responses:
         '200':
@@ -640,6 +642,8 @@ paths:
                 properties:
                   enabled: {type: boolean}
                   evicted: {type: integer}
+                  hidden: {type: boolean, description: 'The user may read only some tables, and gets no statements.'}
+                  warnings: {type: array, items: {type: string}, description: Members that did not respond.}
                   since: {type: string, format: date-time}
                   statements:
                     type: array
@@ -662,7 +666,7 @@ paths:
         default: {$ref: '#/components/responses/Failed'}
     delete:
       operationId: resetStatementStats
-      summary: Reset this node's statement statistics
+      summary: Reset statement statistics
       x-permissions: [status]
       responses:
         '204': {description: The statistics were reset.}
@@ -709,6 +713,66 @@ paths:
           description: Prometheus text format.
           content:
             text/plain: {}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /metrics/samples:
+    parameters:
+    - name: at
+      in: query
+      description: Return only the last sample up to this time (RFC 3339).
+      schema: {type: string, format: date-time}
+    - name: day
+      in: query
+      description: Return a day of samples, one for each 100 s.
+      schema: {type: boolean}
+    - {$ref: '#/components/parameters/cluster'}
+    - {$ref: '#/components/parameters/pretty'}
+    - {$ref: '#/components/parameters/since'}
+    - {$ref: '#/components/parameters/timeout'}
+    get:
+      operationId: metricSamples
+      summary: Show recent samples and events
+      x-permissions: [status]
+      responses:
+        '200':
+          description: Samples and events, oldest first. With cluster, nodes replaces id, values and events.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [start_time, time, collection_interval, cdc_enabled]
+                properties:
+                  start_time: {type: string, format: date-time}
+                  time: {type: string, format: date-time}
+                  collection_interval: {type: string}
+                  cdc_enabled: {type: boolean}
+                  id: {type: string}
+                  values: {$ref: '#/components/schemas/Samples'}
+                  events: {$ref: '#/components/schemas/LoggedEvents'}
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        id: {type: string}
+                        values: {$ref: '#/components/schemas/Samples'}
+                        events: {$ref: '#/components/schemas/LoggedEvents'}
+                  warnings: {type: array, items: {type: string}, description: Members that did not respond.}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failed'}
+  /metrics/metadata:
+    parameters:
+    - {$ref: '#/components/parameters/pretty'}
+    get:
+      operationId: metricMetadata
+      summary: Describe the values of a sample
+      x-permissions: [status]
+      responses:
+        '200':
+          description: The type, unit and description of each value, under the same two keys as in a sample.
+          content:
+            application/json:
+              schema: {type: object}
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failed'}
   /debug/pprof/:
@@ -767,6 +831,11 @@ components:
       in: query
       description: Longest wait of a transaction for the write lease or for row locks.
       schema: {$ref: '#/components/schemas/Duration'}
+    cluster:
+      name: cluster
+      in: query
+      description: Include all members, not only this node.
+      schema: {type: boolean}
     compress:
       name: compress
       in: query
@@ -916,7 +985,7 @@ components:
     since:
       name: since
       in: query
-      description: Start after this event or log index.
+      description: Start after this event or log index; for samples, after this time (RFC 3339).
       schema: {type: string}
     snapshot:
       name: snapshot
@@ -1109,6 +1178,25 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/SqlResponse'}
   schemas:
+    Samples:
+      type: array
+      items:
+        type: object
+        properties:
+          timestamp: {type: string, format: date-time}
+          values: {type: object, description: See /metrics/metadata.}
+    LoggedEvents:
+      type: array
+      items:
+        type: object
+        properties:
+          timestamp: {type: string, format: date-time}
+          kind: {type: string, enum: [slow query, schema change, large write, commit, load, change of users]}
+          duration: {type: number, description: Seconds.}
+          raft_index: {type: integer, description: 0 if the request has no log entry.}
+          failed: {type: boolean}
+          user: {type: string}
+          sql: {type: string, description: Without literals.}
     ActivityItem:
       type: object
       required: [id, kind, user, sql, elapsed, node, state]

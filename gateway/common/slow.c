@@ -1,85 +1,67 @@
 /* SPDX-License-Identifier: MIT */
-/* The slow-query log (-slow-query-ms): which statements took long, and who asked.  Values
- * of parameters are never in it. */
-#include <string.h>
-
-#include "core/base/logger.h"
-#include "core/base/clock.h"
 #include "gateway/common/slow.h"
 
-enum { SQL_MAX = 1024 };
+#include "core/base/clock.h"
+#include "gateway/common/sql_call.h"
 
-/* The statements in a row, cut between characters. */
-static size_t slow_gather(char out[SQL_MAX], Rqlite__Statement *const *list, size_t count)
+_Static_assert((int)AUDIT_CLIENT_MAX == (int)OBSERVE_CLIENT_MAX, "one fills the other");
+
+static const char *slow_find_client(const void *x, char out[AUDIT_CLIENT_MAX])
 {
-    size_t at = 0;
+    return observe_client(x, out);
+}
 
-    for (size_t i = 0; i < count && at < SQL_MAX; i++) {
-        const char *sql = list[i]->sql;
-        size_t n = strlen(sql);
+static struct audit_call slow_call(const struct http_exchange *x, uint64_t started_ns)
+{
+    return (struct audit_call){.request_id = x->request_id,
+                               .find_client = slow_find_client,
+                               .arg = x,
+                               .duration_ns = clock_mono_ns(clock_real()) - started_ns};
+}
 
-        if (i > 0) out[at++] = ';';
-        if (i > 0 && at < SQL_MAX) out[at++] = ' ';
-        if (n > SQL_MAX - at) {
-            n = SQL_MAX - at;
-            while (n > 0 && ((unsigned char)sql[n] & 0xc0) == 0x80) n--;
-            memcpy(out + at, sql, n);
-            return at + n;
-        }
-        memcpy(out + at, sql, n);
-        at += n;
+void slow_log_outcome(const struct http_exchange *x, const struct request *q,
+                      Rqlite__Statement *const *list, size_t n, uint64_t rows,
+                      bool failed)
+{
+    const struct sql_call *s = q ? sql_call_of(q) : NULL;
+    /* One exchange may make many calls. */
+    struct audit_call c = slow_call(x, s ? s->started_ns : x->request.received_ns);
+    const char *password;
+
+    c.statements = list;
+    c.n_statements = n;
+    c.rows = rows;
+    c.failed = failed;
+    if (s) {
+        audit_describe_connection(&c, &s->call);
+    } else if (q) {
+        audit_describe(&c, q);
+    } else {
+        auth_credentials((struct http_exchange *)x, &c.user, &password);
+        c.may_have_written = true;
     }
-    return at;
-}
-
-static struct logger_field slow_text(const char *key, const char *s)
-{
-    return (struct logger_field){
-        .key = key, .type = LOGGER_STRING, .text = s, .len = s ? strlen(s) : 0};
-}
-
-static struct logger_field slow_number(const char *key, uint64_t v)
-{
-    return (struct logger_field){.key = key, .type = LOGGER_NUMBER, .number = v};
-}
-
-static const char *slow_level_name(const struct request *q)
-{
-    if (q->kind == REQUEST_EXECUTE) return "write";
-    switch (((const struct request_query *)q)->request->level) {
-    case RQLITE__LEVEL__NONE: return "none";
-    case RQLITE__LEVEL__LINEARIZABLE: return "linearizable";
-    case RQLITE__LEVEL__STRONG: return "strong";
-    case RQLITE__LEVEL__AUTO: return "auto";
-    default: return "weak";
-    }
+    audit_sql(&backend_of(x)->audit, &c);
 }
 
 void slow_log(const struct http_exchange *x, const struct request *q,
               Rqlite__Statement *const *list, size_t n, uint64_t rows)
 {
-    const struct gateway *g = x->thread->gateway;
-    uint64_t limit_ns = g->options.slow_query_ns, took_ns;
-    const char *error = q->why.code ? q->why.text : NULL;
-    char sql[SQL_MAX], client[OBSERVE_CLIENT_MAX];
+    slow_log_outcome(x, q, list, n, rows, false);
+}
 
-    if (limit_ns == 0) return;
-    took_ns = clock_mono_ns(clock_real()) - x->request.received_ns;
-    if (took_ns < limit_ns) return;
-    const struct logger_field fields[] = {
-        {.key = "duration", .type = LOGGER_DURATION, .number = took_ns},
-        slow_number("rows", rows),
-        slow_number("statements", n),
-        slow_text("consistency", slow_level_name(q)),
-        slow_text("client", observe_client(x, client)),
-        slow_text("user", q->user),
-        slow_text("request_id", x->request_id),
-        slow_text("error", error),
-        {.key = "sql",
-         .type = LOGGER_STRING,
-         .text = sql,
-         .len = slow_gather(sql, list, n)},
-    };
-    logger_event(g->logger, LOGGER_WARN, "http", "slow query", fields,
-                 sizeof fields / sizeof *fields);
+void slow_log_load(const struct http_exchange *x, const struct request *q)
+{
+    struct audit_call c = slow_call(x, x->request.received_ns);
+
+    audit_describe(&c, q);
+    audit_load(&backend_of(x)->audit, &c, q);
+}
+
+void slow_log_users(const struct http_exchange *x, const struct request *q,
+                    const char *change)
+{
+    struct audit_call c = slow_call(x, x->request.received_ns);
+
+    audit_describe(&c, q);
+    audit_log(&backend_of(x)->audit, AUDIT_USERS, &c, change);
 }

@@ -1,12 +1,28 @@
 /* SPDX-License-Identifier: MIT */
-/* slow: the slow-query log. */
+/*
+ * slow: reports finished requests of HTTP clients to core/cluster/connection/audit.h.
+ *
+ * Thread: the exchange's.
+ */
 #ifndef GATEWAY_COMMON_SLOW_H
 #define GATEWAY_COMMON_SLOW_H
 
-#include "gateway/common/backend.h"
+#include "core/fsm/request/request.h"
 
-/* Log the finished request q, with its n statements, if it exceeded -slow-query-ms. */
+struct http_exchange;
+
+/* q has ended. If it is part of a sql_call, so has that. rows: returned or changed. */
 void slow_log(const struct http_exchange *x, const struct request *q,
               Rqlite__Statement *const *list, size_t n, uint64_t rows);
+/* The same, where the caller knows whether a statement has failed. q is NULL for a queued
+ * write, which has only been accepted. */
+void slow_log_outcome(const struct http_exchange *x, const struct request *q,
+                      Rqlite__Statement *const *list, size_t n, uint64_t rows,
+                      bool failed);
+
+void slow_log_load(const struct http_exchange *x, const struct request *q);
+/* q has changed a user. change is logged as it is, such as "remove ana". */
+void slow_log_users(const struct http_exchange *x, const struct request *q,
+                    const char *change);
 
 #endif

@@ -14,7 +14,11 @@ struct sql_call {
     struct connection_call call;
     struct http_exchange *x;
     void (*on_done)(struct sql_call *s);
+    uint64_t started_ns;
 };
+
+/* The call that q is part of, or NULL. */
+const struct sql_call *sql_call_of(const struct request *q);
 
 /* Set the call's inputs, except its sink and its state, from the client's identity. */
 void sql_call_init(struct sql_call *s, struct http_exchange *x,

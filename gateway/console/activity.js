@@ -12,7 +12,9 @@ const Activity = {
     top: 'Statement statistics need the status permission.',
   },
   sort: 'total_time',
+  isLimited: false,
   timer: 0,
+  chartsDue: 0, // there is no new sample before this time
   loading: new Map(), // section -> its latest request
   denied: new Map(), // section -> its refusal; asked again when the tab is opened
   cancels: 0, // while there are any, the rows stay where they are, for a second click would hit another one
@@ -21,9 +23,10 @@ const Activity = {
     $('top-head').append(...Object.entries(this.COUNTERS).map(([key, label]) => el('th.number', {scope: 'col', id: 'top-' + key},
       el('button.link', {type: 'button', onclick: () => { this.sort = key; this.refresh('top'); }}, label))));
     $('top-reset').addEventListener('click', () => guarded(async () => {
-      await ask('db/statements', {method: 'DELETE'});
+      await ask('db/statements?cluster', {method: 'DELETE'});
       await this.refresh('top');
     }));
+    $('charts-range').addEventListener('change', () => this.refresh('charts'));
   },
 
   /* Sections load independently, so that a slow or forbidden one does not hide the others. */
@@ -34,11 +37,12 @@ const Activity = {
     if (!opened && (document.hidden || !$('activity-auto').checked)) return;
     if (opened) this.denied.clear();
     for (const section of Object.keys(this.DENIED))
-      if (!this.loading.has(section) && !this.denied.has(section)) this.refresh(section);
+      if (!this.loading.has(section) && !this.denied.has(section) && (opened || section !== 'charts' || performance.now() >= this.chartsDue)) this.refresh(section);
   },
 
   async refresh(section) {
-    const response = poll({charts: 'metrics', running: 'db/activity', top: 'db/statements?limit=' + this.TOP + '&sort=' + this.sort}[section]);
+    const response = poll({charts: 'metrics/samples?cluster' + $('charts-range').value, running: 'db/activity',
+      top: 'db/statements?cluster&limit=' + this.TOP + '&sort=' + this.sort}[section]);
     this.loading.set(section, response);
     const body = await response.catch(e => e), note = $(section + '-note');
     if (this.loading.get(section) !== response) return;
@@ -48,7 +52,7 @@ const Activity = {
     $(section).hidden = body instanceof Error;
     note.classList.toggle('error', body instanceof Error && !this.denied.has(section));
     note.textContent = this.denied.get(section) ?? (body instanceof Error ? body.message : this[section](body));
-    $('running-scope').textContent = this.denied.has('top') ? 'your own statements only' : 'on all nodes';
+    $('running-scope').textContent = this.denied.has('top') || this.isLimited ? 'your own statements only' : 'on all nodes';
   },
 
   /* Keeps existing rows, so that focus, selection and open plans survive a refresh. */
@@ -70,9 +74,11 @@ const Activity = {
   /* charts(), running() and top() each render a response and return the note to show below it. */
 
   charts(text) {
-    Charts.add(text, performance.now());
-    $('charts').replaceChildren(...Charts.cards());
-    return '';
+    const history = JSON.parse(text);
+    Charts.load(history, $('charts-range').value);
+    Charts.show();
+    this.chartsDue = performance.now() + Charts.range.step / 2;
+    return history.warnings ? 'This history is incomplete: ' + history.warnings.join('; ') : '';
   },
 
   running(text) {
@@ -109,18 +115,20 @@ const Activity = {
   },
 
   top(text) {
-    const {enabled, since, statements} = JSON.parse(text), keys = Object.keys(this.COUNTERS);
+    const {enabled, since, statements, warnings, hidden} = JSON.parse(text), keys = Object.keys(this.COUNTERS);
+    this.isLimited = hidden;
     for (const key of keys) $('top-' + key).setAttribute('aria-sort', key === this.sort ? 'descending' : 'none');
-    $('top-reset').hidden = !enabled;
-    $('top-scope').textContent = enabled ? 'executed on this node since ' + new Date(since).toLocaleString() : '';
+    $('top-reset').hidden = !enabled || hidden;
+    $('top-scope').textContent = enabled ? 'on all nodes since ' + new Date(since).toLocaleString() : '';
     this.updateRows('top', statements, item => el('tr', {}, el('td.statement', {}, this.details(item)),
       ...keys.map(key => el('td.number', {'data-label': this.COUNTERS[key]}))),
     (row, item) => keys.forEach((key, i) => {
       row.cells[i + 1].textContent = key.endsWith('_time') ? duration(item[key]) : number(item[key]);
       row.cells[i + 1].classList.toggle('muted', item[key] === 0);
     }));
-    if (!enabled) return 'Statement statistics are off on this node (-statement-stats=false).';
-    if ($('raft-state').textContent === 'Follower') return 'Writes and most reads execute on the leader. Open its console from the Nodes tab.';
+    if (!enabled) return 'Statement statistics are off (-statement-stats=false).';
+    if (warnings) return 'This list is incomplete: ' + warnings.join('; ');
+    if (this.isLimited) return 'A user with table permissions does not see these statistics.';
     return statements.length ? '' : 'No statements yet.';
   },
 

@@ -85,8 +85,7 @@ void observe_begin(struct http_exchange *x, unsigned endpoint)
     CHECK(endpoint < OBSERVE_ENDPOINTS);
     x->endpoint = (uint8_t)endpoint;
     x->request_id = observe_sent_id(&x->request);
-    if (!x->request_id && o && (o->log || x->thread->gateway->options.slow_query_ns > 0))
-        x->request_id = observe_new_id(x, o);
+    if (!x->request_id && o && o->log) x->request_id = observe_new_id(x, o);
 }
 
 /* --- clients ------------------------------------------------------------------------ */

@@ -3,11 +3,14 @@
  * searches by halves. */
 /* clang-format off */
 PARAM(associative)
+PARAM(at)
 PARAM(blob_array)
 PARAM(busy_timeout)
+PARAM(cluster)
 PARAM(compress)
 PARAM(connection)
 PARAM(connection_options)
+PARAM(day)
 PARAM(db_timeout)
 PARAM(ddl)
 PARAM(errors)

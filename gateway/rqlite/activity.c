@@ -43,6 +43,18 @@ static void activity_put_item(struct json *j, const Rqlite__ActivityItem *item)
     json_close(j, '}');
 }
 
+void api_put_warnings(struct json *j, const Rqlite__ActivityReply *reply)
+{
+    if (reply->n_warnings == 0) return;
+    json_key(j, "warnings");
+    json_open(j, '[');
+    for (size_t i = 0; i < reply->n_warnings; i++) {
+        json_item(j);
+        json_put_cstring(j->out, reply->warnings[i]);
+    }
+    json_close(j, ']');
+}
+
 static void activity_respond_list(struct api_call *a)
 {
     const Rqlite__ActivityReply *list = &a->c.activity.out;
@@ -56,15 +68,7 @@ static void activity_respond_list(struct api_call *a)
     json_open(&j, '[');
     for (size_t i = 0; i < list->n_items; i++) activity_put_item(&j, list->items[i]);
     json_close(&j, ']');
-    if (list->n_warnings > 0) {
-        json_key(&j, "warnings");
-        json_open(&j, '[');
-        for (size_t i = 0; i < list->n_warnings; i++) {
-            json_item(&j);
-            json_put_cstring(&body, list->warnings[i]);
-        }
-        json_close(&j, ']');
-    }
+    api_put_warnings(&j, list);
     json_close(&j, '}');
     api_respond_json(a->x, API_JSON, &body);
     buf_fini(&body);
@@ -82,6 +86,19 @@ static void activity_respond(struct api_call *a)
         http_respond_empty(a->x, 202, NULL);
     else
         activity_respond_list(a);
+}
+
+void api_ask_reports(struct http_exchange *x, const struct params *p,
+                     const struct api_endpoint *of, Rqlite__Topic topic,
+                     void (*answer)(struct api_call *a))
+{
+    struct api_call *a = api_call_new(x, p, of, answer);
+
+    if (!a) return;
+    activity_init(&a->c.activity, &x->arena, "", "", x->granted, x->grants);
+    a->c.activity.in.topic = topic;
+    a->c.activity.in.local = !params_has(p, PARAM_cluster);
+    api_submit(a, REQUEST_ACTIVITY);
 }
 
 void api_activity(struct http_exchange *x, const struct params *p)

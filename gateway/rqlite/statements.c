@@ -6,8 +6,9 @@
 
 #include "core/base/doc.h"
 #include "core/db/stats/stats.h"
-#include "gateway/json/json_doc.h"
 #include "gateway/rqlite/api.h"
+
+static const struct api_endpoint endpoint = {API_OTHER, "statements", API_JSON};
 
 static void statements_add(struct doc *list, const struct stats_statement *s)
 {
@@ -26,46 +27,99 @@ static void statements_add(struct doc *list, const struct stats_statement *s)
     }
 }
 
-static void statements_respond(struct http_exchange *x, const struct stats_report *report,
-                               bool pretty)
+/* 0 if it is absent or invalid. */
+static size_t statements_limit(const struct params *p)
 {
-    struct doc *root = doc_object(&x->arena), *list = doc_add_array(root, "statements");
-    struct buf body = {0};
-    struct json json;
+    struct param_text text = params_text(p, PARAM_limit);
 
-    doc_add_bool(root, "enabled", backend_of(x)->stats != NULL);
+    return strspn(text.s, "0123456789") == text.n ? strtoul(text.s, NULL, 10) : 0;
+}
+
+/* The statements of all nodes, one after the other. */
+static struct stats_report statements_gather(const Rqlite__ActivityReply *reply,
+                                             struct arena *arena)
+{
+    struct stats_report all = {};
+    size_t n = 1;
+
+    for (size_t i = 0; i < reply->n_reports; i++) n += reply->reports[i]->n_statements;
+    all.statements = arena_calloc(arena, n, sizeof *all.statements);
+    for (size_t i = 0; i < reply->n_reports && all.statements; i++) {
+        const Rqlite__NodeReport *r = reply->reports[i];
+
+        all.evicted += r->evicted;
+        if (r->since_ns && (!all.since_ns || r->since_ns < all.since_ns))
+            all.since_ns = r->since_ns;
+        for (size_t k = 0; k < r->n_statements; k++) {
+            const Rqlite__StatementCounters *m = r->statements[k];
+            struct stats_statement *s = &all.statements[all.n++];
+
+            *s = (struct stats_statement){.id = m->id,
+                                          .sql = m->sql.data ? (const char *)m->sql.data
+                                                             : "",
+                                          .len = (uint32_t)m->sql.len,
+                                          .parameters = (uint16_t)m->parameters,
+                                          .truncated = m->truncated};
+            for (size_t c = 0; c < m->n_counters && c < STATS_COUNTERS; c++)
+                s->counters[c] = m->counters[c];
+        }
+    }
+    return all;
+}
+
+static void statements_respond(struct api_call *a, const struct stats_report *report)
+{
+    const Rqlite__ActivityReply *reply = &a->c.activity.out;
+    struct http_exchange *x = a->x;
+    struct doc *root = doc_object(&x->arena), *list = doc_add_array(root, "statements");
+
+    doc_add_bool(root, "enabled", report->since_ns != 0);
     if (report->since_ns) doc_add_time(root, "since", report->since_ns);
+    if (!a->c.activity.in.any_user) doc_add_bool(root, "hidden", true);
     doc_add_uint(root, "evicted", report->evicted);
     for (size_t i = 0; i < report->n; i++) statements_add(list, &report->statements[i]);
-    if (arena_failed(&x->arena)) {
-        http_respond_no_memory(x);
+    list = reply->n_warnings > 0 ? doc_add_array(root, "warnings") : NULL;
+    for (size_t i = 0; i < reply->n_warnings; i++)
+        doc_add_text(list, NULL, reply->warnings[i]);
+    api_respond_doc(x, a->params, root);
+}
+
+static void statements_on_reports(struct api_call *a)
+{
+    const Rqlite__ActivityReply *reply = &a->c.activity.out;
+    struct http_exchange *x = a->x;
+    struct why why;
+
+    if (a->c.base.why.code) {
+        errors_respond_failed(x, a->params, &endpoint, &a->c.base);
         return;
     }
-    json_init(&json, &body, pretty);
-    json_doc(&json, root);
-    api_respond_json(x, API_JSON, &body);
-    buf_fini(&body);
+    struct stats_report report = statements_gather(reply, &x->arena);
+
+    if (!report.statements) {
+        http_respond_no_memory(x);
+    } else if (x->request.method == HTTP_DELETE && reply->n_warnings > 0) {
+        (void)why_set(&why, ERR_UNREACHABLE, "not all nodes were reset: %s",
+                      reply->warnings[0]);
+        http_respond_text(x, 503, why.text);
+    } else if (x->request.method == HTTP_DELETE) {
+        http_respond_empty(x, 204, NULL);
+    } else if (stats_combine(&report, params_text(a->params, PARAM_sort).s,
+                             statements_limit(a->params), &why)) {
+        http_respond_text(x, 400, why.text);
+    } else {
+        statements_respond(a, &report);
+    }
 }
 
 void api_statement_stats(struct http_exchange *x, const struct params *p)
 {
-    struct stats *stats = backend_of(x)->stats;
-    struct param_text text = params_text(p, PARAM_limit);
-    size_t limit = strspn(text.s, "0123456789") == text.n ? strtoul(text.s, NULL, 10) : 0;
-    struct stats_report report;
-    struct why why;
-
-    if (x->request.method == HTTP_DELETE) {
-        stats_reset(stats);
-        http_respond_empty(x, 204, NULL);
-    } else if (params_has(p, PARAM_limit) && limit == 0) {
+    if (x->request.method == HTTP_DELETE)
+        api_ask_reports(x, p, &endpoint, RQLITE__TOPIC__RESET_COUNTERS,
+                        statements_on_reports);
+    else if (params_has(p, PARAM_limit) && statements_limit(p) == 0)
         http_respond_text(x, 400, "limit must be a positive integer");
-    } else if (!stats_report(stats, params_text(p, PARAM_sort).s, limit, &x->arena,
-                             &report, &why)) {
-        statements_respond(x, &report, params_has(p, PARAM_pretty));
-    } else if (why.code == ERR_INVALID) {
-        http_respond_text(x, 400, why.text);
-    } else {
-        http_respond_no_memory(x);
-    }
+    else
+        api_ask_reports(x, p, &endpoint, RQLITE__TOPIC__STATEMENT_COUNTERS,
+                        statements_on_reports);
 }

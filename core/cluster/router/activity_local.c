@@ -3,10 +3,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/fnv.h"
 #include "core/base/sip.h"
 #include "core/base/utf8.h"
+#include "core/cluster/connection/audit.h"
 #include "core/cluster/router/activity.h"
 #include "core/cluster/router/internal.h"
+#include "core/db/stats/stats.h"
+#include "core/db/stats/timeline.h"
 #include "core/fsm/apply/statements.h"
 #include "core/fsm/transaction/transactions.h"
 #include "core/node/duties/verdicts.h"
@@ -36,6 +40,20 @@ void activity_add(struct request_activity *c, const Rqlite__ActivityItem *item)
     if (!items) return;
     c->out.items = items;
     items[c->out.n_items++] = arena_dup(c->arena, item, sizeof *item);
+}
+
+/* The leader's reply to a read replica includes that replica. */
+void activity_add_report(struct request_activity *c, const Rqlite__NodeReport *report)
+{
+    for (size_t i = 0; i < c->out.n_reports; i++)
+        if (strcmp(c->out.reports[i]->node, report->node) == 0) return;
+    Rqlite__NodeReport **reports =
+                           activity_grow(c->arena, c->out.reports, c->out.n_reports),
+                       *copy = arena_dup(c->arena, report, sizeof *report);
+
+    if (!reports || !copy) return;
+    c->out.reports = reports;
+    reports[c->out.n_reports++] = copy;
 }
 
 void activity_warn(struct request_activity *c, const char *text)
@@ -250,6 +268,63 @@ void activity_list_local(struct request_activity *c)
     if (state_is_leader(node_state(router->node)))
         transactions_visit(serve_transactions(node_serve(router->node)), user,
                            activity_list_transaction, c);
+}
+
+/* --- reports -------------------------------------------------------------------------- */
+
+/* All statements, because one that is cheap on every node may be costly in sum. */
+static void activity_report_statements(struct request_activity *c,
+                                       Rqlite__NodeReport *out)
+{
+    struct stats_report all;
+
+    if (stats_report(c->base.router->o.stats, "", SIZE_MAX, c->arena, &all, NULL)) return;
+    out->since_ns = all.since_ns;
+    out->evicted = all.evicted;
+    out->statements = arena_calloc(c->arena, all.n + 1, sizeof(void *));
+    for (size_t i = 0; i < all.n && out->statements && c->in.any_user; i++) {
+        struct stats_statement *s = &all.statements[i];
+        Rqlite__StatementCounters m = RQLITE__STATEMENT_COUNTERS__INIT;
+
+        m.id = s->id;
+        m.sql = (ProtobufCBinaryData){s->len, (uint8_t *)s->sql};
+        m.parameters = s->parameters;
+        m.truncated = s->truncated;
+        m.n_counters = STATS_COUNTERS;
+        m.counters = s->counters;
+        out->statements[out->n_statements++] = arena_dup(c->arena, &m, sizeof m);
+    }
+}
+
+static void activity_report_timeline(struct request_activity *c, Rqlite__NodeReport *out)
+{
+    struct timeline *t = c->base.router->o.audit->timeline;
+    const enum timeline_series series =
+        c->in.topic == RQLITE__TOPIC__DAY_SAMPLES ? TIMELINE_DAY
+        : c->in.topic == RQLITE__TOPIC__SAMPLES   ? TIMELINE_RECENT
+                                                  : TIMELINE_FULL;
+    const size_t n = timeline_lines(t, TIMELINE_EVENTS, c->arena, &out->events);
+    struct timeline_entry e;
+
+    for (size_t i = 0; i < n && timeline_parse(&e, out->events[i]); i++)
+        if (c->in.any_user || (*c->in.user && e.user == fnv_text(FNV_BEGIN, c->in.user)))
+            out->events[out->n_events++] = out->events[i];
+    out->n_samples = timeline_lines(t, series, c->arena, &out->samples);
+}
+
+void activity_report_local(struct request_activity *c)
+{
+    const struct router_options *o = &c->base.router->o;
+    Rqlite__NodeReport report = RQLITE__NODE_REPORT__INIT;
+
+    report.node = (char *)o->id;
+    if (c->in.topic == RQLITE__TOPIC__STATEMENT_COUNTERS)
+        activity_report_statements(c, &report);
+    else if (c->in.topic == RQLITE__TOPIC__RESET_COUNTERS)
+        stats_reset(o->stats);
+    else if (o->audit)
+        activity_report_timeline(c, &report);
+    activity_add_report(c, &report);
 }
 
 /* --- cancelling ----------------------------------------------------------------------- */

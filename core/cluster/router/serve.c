@@ -336,10 +336,35 @@ static bool serve_on_full(struct results_writer *writer)
     return serve_hand_over(serve_work_of(writer), false);
 }
 
+void serve_audit(struct work *w, const struct connection_call *call)
+{
+    const struct request *q = &w->u.base;
+    struct audit_call c = {.client = w->client, .rows = call ? 0 : w->writer.changed};
+
+    if (!w->received_ns || w->refused) return;
+    c.duration_ns = clock_mono_ns(w->router->o.clock) - w->received_ns;
+    if (call)
+        audit_describe_connection(&c, call);
+    else
+        audit_describe(&c, q);
+    if (q->kind == REQUEST_LOAD) {
+        audit_load(w->router->o.audit, &c, q);
+        return;
+    }
+    if (q->kind == REQUEST_EXECUTE) {
+        c.packed = w->packed;
+    } else {
+        c.statements = w->u.query.request->statements;
+        c.n_statements = w->u.query.request->n_statements;
+    }
+    audit_sql(w->router->o.audit, &c);
+}
+
 static void serve_work_done(struct request *c)
 {
     struct work *w = LIST_ITEM(c, struct work, u.base);
 
+    if (!w->is_run) serve_audit(w, NULL);
     if (c->why.code == ERR_OK && !w->writer.error) {
         if (c->kind == REQUEST_TRANSACT && w->u.query.tx[0])
             results_writer_name(&w->writer, w->u.query.tx);
@@ -519,6 +544,10 @@ static struct work *serve_work_new(struct router *router, enum request_kind kind
     w->peer = net_call_peer(c);
     w->answer = a;
     w->received_ms = router_now_ms(router);
+    if (router->o.audit && !net_call_meta(c)->forwarded) {
+        w->received_ns = clock_mono_ns(router->o.clock);
+        memcpy(w->client, w->peer->remote, sizeof w->client);
+    }
     w->u.base.kind = kind;
     w->u.base.from_node = true;
     w->u.base.timeout_ns = (int64_t)net_call_meta(c)->timeout_ns;

@@ -6,6 +6,7 @@
 #ifndef CORE_REQUEST_SERVE_H
 #define CORE_REQUEST_SERVE_H
 
+#include "core/cluster/connection/audit.h"
 #include "core/cluster/router/internal.h"
 #include "core/cluster/router/spool.h"
 #include "core/fsm/apply/results.h"
@@ -39,6 +40,8 @@ struct work {         /* from the start of a request until it is done */
     bool run_started;            /* until then, run may belong to the spool thread */
     struct serve_run *run;       /* in the arena */
     uint64_t received_ms;
+    uint64_t received_ns; /* from a client; 0 if a node has forwarded it */
+    char client[AUDIT_CLIENT_MAX];
     uint64_t life_ms; /* of a load: when the caller was last told that it goes on */
     struct results_writer writer; /* whoever runs the statements, as the next */
     struct share memory;          /* of router->results */
@@ -85,6 +88,8 @@ void serve_load(struct router *router, struct net_call *c,
 void serve_discard_results(struct work *w);
 /* Node thread: q, a request on behalf of w, is done. */
 void serve_update_presence(struct work *w, const struct request *q);
+/* Any thread: w is done. call is that of a Database.Run, or NULL. */
+void serve_audit(struct work *w, const struct connection_call *call);
 /* Why the writer has failed. */
 const char *serve_words_of(enum err e);
 

@@ -123,6 +123,13 @@ static void stats_insert(struct stats *stats, struct stats_set *set,
     set->slots[way].sql = memcpy(stats_sql_of(stats, s, way), s->sql, s->len);
 }
 
+static void stats_sum(struct stats_statement *into, const struct stats_statement *delta)
+{
+    for (size_t i = 0; i < STATS_MAX_NS; i++) into->counters[i] += delta->counters[i];
+    if (delta->counters[STATS_MAX_NS] > into->counters[STATS_MAX_NS])
+        into->counters[STATS_MAX_NS] = delta->counters[STATS_MAX_NS];
+}
+
 void stats_add(struct stats *stats, const struct stats_statement *delta)
 {
     struct stats_set *set = stats_set_of(stats, delta);
@@ -130,13 +137,10 @@ void stats_add(struct stats *stats, const struct stats_statement *delta)
     pthread_mutex_lock(&set->lock);
     struct stats_statement *slot = stats_find(set, delta->id);
 
-    if (slot) {
-        for (size_t i = 0; i < STATS_MAX_NS; i++) slot->counters[i] += delta->counters[i];
-        if (delta->counters[STATS_MAX_NS] > slot->counters[STATS_MAX_NS])
-            slot->counters[STATS_MAX_NS] = delta->counters[STATS_MAX_NS];
-    } else {
+    if (slot)
+        stats_sum(slot, delta);
+    else
         stats_insert(stats, set, delta);
-    }
     pthread_mutex_unlock(&set->lock);
 }
 
@@ -163,19 +167,54 @@ static bool stats_copy_sql(struct stats *stats, struct stats_statement *s,
     return s->sql != NULL;
 }
 
+static enum err stats_find_counter(const char *name, enum stats_counter *by,
+                                   struct why *why)
+{
+    *by = *name ? STATS_CALLS : STATS_TOTAL_NS;
+    while (*name && *by < STATS_COUNTERS && strcmp(name, stats_counter_name(*by)) != 0)
+        ++*by;
+    if (*by < STATS_COUNTERS) return ERR_OK;
+    return why_set(why, ERR_INVALID,
+                   "sort must be total_time, max_time, wait_time, calls, rows, "
+                   "full_scan_steps, conflicts or errors");
+}
+
+static int stats_compare_ids(const void *left, const void *right)
+{
+    const struct stats_statement *a = left, *b = right;
+
+    return (a->id > b->id) - (a->id < b->id);
+}
+
+enum err stats_combine(struct stats_report *report, const char *sort, size_t limit,
+                       struct why *why)
+{
+    struct stats_statement *all = report->statements;
+    enum stats_counter by;
+    size_t n = 0;
+
+    if (stats_find_counter(sort, &by, why)) return why->code;
+    qsort(all, report->n, sizeof *all, stats_compare_ids);
+    for (size_t i = 0; i < report->n; i++) {
+        if (n > 0 && all[n - 1].id == all[i].id)
+            stats_sum(&all[n - 1], &all[i]);
+        else
+            all[n++] = all[i];
+    }
+    qsort_r(all, n, sizeof *all, stats_compare, &by);
+    if (limit == 0) limit = STATS_DEFAULT_LIMIT;
+    report->n = n < limit ? n : limit;
+    return ERR_OK;
+}
+
 enum err stats_report(struct stats *stats, const char *sort, size_t limit,
                       struct arena *arena, struct stats_report *out, struct why *why)
 {
-    enum stats_counter by = *sort ? STATS_CALLS : STATS_TOTAL_NS;
+    enum stats_counter by;
     size_t n = 0;
 
     *out = (struct stats_report){0};
-    while (*sort && by < STATS_COUNTERS && strcmp(sort, stats_counter_name(by)) != 0)
-        by++;
-    if (by == STATS_COUNTERS)
-        return why_set(why, ERR_INVALID,
-                       "sort must be total_time, max_time, wait_time, calls, rows, "
-                       "full_scan_steps, conflicts or errors");
+    if (stats_find_counter(sort, &by, why)) return ERR_INVALID;
     if (!stats) return ERR_OK;
 
     struct stats_statement *all = arena_alloc(arena, sizeof *all * SETS * WAYS);

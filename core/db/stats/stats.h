@@ -63,6 +63,10 @@ MUST_USE enum err stats_report(struct stats *stats, const char *sort, size_t lim
                                struct arena *arena, struct stats_report *out,
                                struct why *why);
 
+/* Add up the entries of equal statements, and keep what stats_report() would. ERR_INVALID. */
+MUST_USE enum err stats_combine(struct stats_report *report, const char *sort,
+                                size_t limit, struct why *why);
+
 void stats_add(struct stats *stats, const struct stats_statement *delta);
 
 const char *stats_counter_name(enum stats_counter counter);

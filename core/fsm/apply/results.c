@@ -172,6 +172,7 @@ static void results_write_written(struct row_sink *s, int64_t last_insert_id,
                                      3 + wire_varint_size(id) + wire_varint_size(rows) +
                                          wire_varint_size(elapsed_ns));
 
+    if (rows_affected > 0) w->changed += (uint64_t)rows_affected;
     if (p == NULL) return;
     p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
     p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);

@@ -41,6 +41,7 @@ struct results_writer {
      * or leave it to grow.  False: no more is wanted. */
     bool (*on_full)(struct results_writer *w);
     uint64_t since_ms; /* with a pace that lets rows go: when the first one of out came */
+    uint64_t changed;  /* rows, by all writes */
     bool stopped;      /* nothing is written any more */
     enum err error;    /* ERR_NOMEM, ERR_TOO_BIG: and that is why */
 };

@@ -25,6 +25,12 @@ static inline int64_t activity_timeout_within(uint64_t deadline_ns)
     return deadline_ns / 2 < ACTIVITY_TIMEOUT_NS ? (int64_t)(deadline_ns / 2) : 0;
 }
 
+/* A user who may read only some tables sees no statement of another user. */
+static inline bool activity_is_limited(const char *grants)
+{
+    return !grants_permit(grants, "query", NULL);
+}
+
 /* For front ends. With an empty id and tag, the request lists. Texts are borrowed. */
 static inline void activity_init(struct request_activity *c, struct arena *arena,
                                  const char *id, const char *tag, uint32_t granted,
@@ -34,8 +40,10 @@ static inline void activity_init(struct request_activity *c, struct arena *arena
     rqlite__activity_request__init(&c->in);
     c->in.id = (char *)id;
     c->in.tag = (char *)tag;
-    c->hides_literals = !(granted & AUTH_QUERY) || !grants_permit(grants, "query", NULL);
-    c->in.any_user = !*tag && (granted & (*id ? AUTH_LEADER_OPS : AUTH_STATUS));
+    c->hides_literals = !(granted & AUTH_QUERY) || activity_is_limited(grants);
+    c->in.any_user =
+        *id ? granted & AUTH_LEADER_OPS
+            : !*tag && (granted & AUTH_STATUS) && !activity_is_limited(grants);
 }
 
 #endif

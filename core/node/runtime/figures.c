@@ -58,6 +58,7 @@ void figures_from_node(struct node *n, struct doc *store)
 
     for (size_t i = 0; raft_peer(n->raft, i, &peer); i++)
         figures_add_peer(n, peers, &peer, now_ms);
+    doc_add_uint(d, "db_bytes", db_bytes(n->db));
     doc_add_bool(d, "leader_known", raft_leader(n->raft)[0] != '\0');
     if (leader)
         doc_add_real(d, "last_contact_seconds", 0);

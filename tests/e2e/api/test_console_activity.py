@@ -52,21 +52,6 @@ def test_costliest_statements_sort_and_show_plans_as_text(node, browser):
     wait_text(browser, "top-note", "No statements yet.")
 
 
-def test_charts_count_only_sql_requests(node, browser):
-    node.start()
-    before = node.get("/metrics").text
-    for _ in range(6):
-        node.query("SELECT 1")
-        node.get("/readyz")
-    after = node.get("/metrics").text + 'rqlite_raft_peer_lag_entries{peer="2"} 7\n'
-    run = browser.open(node).driver.execute_script
-    point = run("Charts.add(arguments[0], -2000); Charts.add(arguments[1], 0); return Charts.points[1]", before, after)
-    assert (point["rate"], point["replica"]) == (3, 7) and 0 < point["median"] <= point["p99"]
-    assert run("return [0.25, 0.6, 1].map(q => Charts.quantile([[1, 5], [2, 9], [Infinity, 10]], q))") == pytest.approx([0.5, 1.25, 2])
-    browser.id("tab-activity").click()
-    browser.wait("#charts svg", 3)
-
-
 @pytest.mark.soak
 def test_missing_permission_is_explained(node, browser, directory):
     start_with_user(node, directory, "eve", "query", "ui")

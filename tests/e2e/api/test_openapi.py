@@ -90,6 +90,7 @@ def test_every_operation_responds_as_described(node):
     call("DELETE", "/db/statements", status=204)
     for target in ("/db/sql?q=SELECT+1", "/db/changes?ddl", "/db/watch?q=SELECT+1", "/db/backup?fmt=sql",
                    "/db/backup?compress", "/nodes", "/nodes?ver=2", "/leader", "/readyz", "/status", "/metrics",
+                   "/metrics/samples", "/metrics/samples?cluster&day", "/metrics/metadata",
                    "/licenses", "/debug/vars", "/debug/pprof/", "/console/"):
         call("GET", target)
     call("GET", "/db/changes?since=999999", status=409)

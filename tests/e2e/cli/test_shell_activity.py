@@ -35,11 +35,12 @@ def test_top_sorts_limits_and_resets(node, server):
     assert "CREATE TABLE" not in commands(server, ".top reset", ".top")
 
 
-def test_top_on_a_follower_names_the_leader(cluster):
-    leader = cluster.start(2).leader()
-    for command in ".top", ".top reset":
-        assert f"run .top on the leader (http://{leader.host}:{leader.http})" in commands(SimpleNamespace(address=("-p", cluster.follower().http)), command)
-        assert "leader" not in commands(SimpleNamespace(address=("-p", leader.http)), command)
+def test_top_adds_up_all_nodes(cluster):
+    for node in cluster.start(2).nodes:
+        node.query("SELECT 1", params="?level=none")
+    follower = SimpleNamespace(address=("-p", cluster.follower().http))
+    assert [row["calls"] for row in json.loads(commands(follower, ".mode json", ".top")) if row["sql"] == "SELECT ?"] == [2]
+    assert "SELECT ?" not in commands(follower, ".top reset", ".top")
 
 
 def test_top_leaves_out_the_shells_own_sql(server, tmp_path):

@@ -164,9 +164,9 @@ def test_a_client_that_left_is_in_the_access_log(node, access):
 # --- the slow-query log --------------------------------------------------------------------------
 
 
-def test_slow_queries_are_logged_without_parameters(node):
+def test_slow_queries_are_logged_without_values(node):
     node.start("-slow-query-ms", "20")
-    node.post("/db/query?level=none", [[SLOW % 400000 + " WHERE x <> ?", "secret"]], headers={"X-Request-Id": "id-1"})
+    node.post("/db/query?level=none", [[SLOW % 400000 + " WHERE x <> ? AND x <> 'secret'", "secret"]], headers={"X-Request-Id": "id-1"})
     line = node.wait_log("slow query")
     assert re.match(r"\[http\] \S+ \S+ slow query duration=[\d.]+m?s rows=1 statements=1 consistency=none "
                     r"client=127\.0\.0\.1:\d+ request_id=id-1 sql=\"WITH RECURSIVE", line), line
@@ -176,7 +176,7 @@ def test_slow_queries_are_logged_without_parameters(node):
 def test_slow_writes_and_failures_are_logged_in_json(node):
     node.start("-slow-query-ms", "20", "-log-format", "json")
     node.execute("CREATE TABLE t (a, b)")
-    insert = "INSERT INTO t " + (SLOW % 300000).replace("count(*)", "count(*), '%s'" % ("é" * 2000))
+    insert = "INSERT INTO t " + (SLOW % 300000).replace("count(*)", "count(*), 1 AS %s" % ("é" * 2000))
     node.post("/db/execute", [insert], headers={"X-Request-Id": "id-1"})
     line = json.loads(node.wait_log('"id-1"'))  # on a busy machine the first request may be slow, too
     assert (line["level"], line["component"], line["msg"]) == ("warn", "http", "slow query")

@@ -11,7 +11,7 @@ def test_a_lone_node_may_advertise_just_its_ports(node):
 
 def test_query_log_stderr_logs_every_request(node):
     node.start("-query-log", "stderr", "-write-queue-retry", "3").query("SELECT 1")
-    node.wait_log("slow query")
+    assert 'sql="SELECT 1"' in node.wait_log("slow query")
 
 
 def test_a_query_log_file_sets_the_threshold(node, directory):

@@ -183,7 +183,7 @@ def test_t1_only_the_right_password_names_a_user(guarded, directory):
     with open(log) as f:
         users = {l.split()[-1]: l.split()[1] for l in f}
     assert (users["WRONG"], users["b"]) == ("-", "bob")
-    lines = [l for l in node.log().splitlines() if "slow query" in l and "30000" in l]
+    lines = [l for l in node.log().splitlines() if "slow query" in l and "WITH r(i)" in l]
     assert ["user=bob" in l for l in lines] == [False, True], lines
     assert "wrong password user=bob" in node.log()
 

@@ -257,13 +257,13 @@ def test_streams_statistics_and_activity_hide_other_tables(cluster, leader, tmp_
             assert end and b"secret" not in b"".join(frame[3] for frame in seen + live)
             assert_hides(repr(seen + live), "grpc")
         activity = app.grpc("Activity", b"")
-        assert "UPDATE secret" in activity and CANARY in User(node, "root").grpc("Activity", b"")
+        assert "UPDATE secret" not in activity and CANARY in User(node, "root").grpc("Activity", b"")
         assert_hides(activity, "grpc activity")
         watchers = [Watcher(node, "SELECT * FROM secret", login=name + ":pw") for name in ("root", "app")]
         assert CANARY in str(watchers[0].line()) and "not authorized" in str(watchers[1].line())
         for watcher in watchers:
             watcher.connection.close()
-        assert "UPDATE secret" in str(listed(node, headers=app.headers))
+        assert "UPDATE secret" not in str(listed(node, headers=app.headers))
         for path in "/db/activity", "/db/statements", "/status":
             assert_hides(node.get(path, headers=app.headers).text, path)
 
