@@ -145,11 +145,6 @@ uint64_t db_bytes_unused(const struct db *d)
            (uint64_t)DB_PAGE;
 }
 
-uint64_t db_bytes_mapped(const struct db *d)
-{
-    return d->mem ? vfs_mem_mapped_bytes(d->mem, d->file) : 0;
-}
-
 void db_captured(struct db *d)
 {
     struct db_changes *c = &d->changes;

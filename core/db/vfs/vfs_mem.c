@@ -11,8 +11,8 @@
  * stores, and SQLite's WAL protocol keeps anyone from reading bytes that are being
  * written (a checkpoint writes a page only if every reader finds it in the WAL, and
  * truncates only what no reader's snapshot holds).  Memory is mapped for the purpose, so
- * a truncated file gives it back at once.  Its addresses stay the file's: a reader that has
- * lost its state (vfs_read.c) may be reading there.
+ * a truncated file gives it back at once, with its addresses.  A reader that has lost its
+ * state (vfs_read.c) may still be copying from there, so each handle counts its copies.
  *
  * Where memory ends, further chunks are in a file of the scratch directory, at the same
  * place: whoever changes every row has as much in the WAL as in the database, and a write
@@ -30,6 +30,7 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/vfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <linux/magic.h>
@@ -56,11 +57,12 @@ struct mem_file {
     bool wal;
 
     _Atomic(struct leaf *) root[SLOTS];
-    _Atomic uint64_t size, mapped_bytes;
+    _Atomic uint64_t size;
     struct io_file *overflow; /* owned; NULL: all is in memory */
     const char *scratch_dir;  /* borrowed; for that */
 
     pthread_mutex_t mutex; /* of what follows */
+    struct list handles;
     unsigned n_shared;
     const struct mem_handle *reserved, *pending, *exclusive;
     void **regions; /* wal-index; owned */
@@ -75,6 +77,8 @@ struct mem_handle {
     sqlite3_file base; /* first */
     struct db_vfs_mem *fs;
     struct mem_file *file;
+    struct list link;                   /* in the file's handles */
+    atomic_uint n_copies;               /* from a chunk, under way */
     int level;                          /* SQLITE_LOCK_* */
     unsigned shm_shared, shm_exclusive; /* slots held */
 };
@@ -109,8 +113,7 @@ static uint8_t *mem_chunk_at(struct mem_file *f, uint64_t n)
 {
     struct leaf *leaf = mem_leaf_at(f, n);
 
-    return leaf ? atomic_load_explicit(&leaf->chunk[n % SLOTS], memory_order_acquire)
-                : NULL;
+    return leaf ? atomic_load(&leaf->chunk[n % SLOTS]) : NULL;
 }
 
 static bool mem_is_on_disk(struct mem_file *f, uint64_t n)
@@ -154,17 +157,12 @@ static uint8_t *mem_chunk_make(struct mem_file *f, uint64_t n, bool disk)
     }
     if (mem_is_on_disk(f, n)) return NULL;
     uint8_t *chunk = atomic_load_explicit(&leaf->chunk[n % SLOTS], memory_order_acquire);
-    /* One behind the end may be there, but without its memory (mem_chunks_empty()). */
-    if ((!chunk ||
-         n * CHUNK_BYTES >= atomic_load_explicit(&f->size, memory_order_relaxed)) &&
-        memory_ends(f, n, disk))
-        return NULL;
     if (!chunk) {
+        if (memory_ends(f, n, disk)) return NULL;
         chunk = mmap(NULL, CHUNK_BYTES, PROT_READ | PROT_WRITE,
                      MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
         if (chunk == MAP_FAILED) return NULL;
         atomic_store_explicit(&leaf->chunk[n % SLOTS], chunk, memory_order_release);
-        atomic_fetch_add(&f->mapped_bytes, CHUNK_BYTES);
     }
     return chunk;
 }
@@ -214,16 +212,27 @@ static bool mem_overflow_read(struct mem_file *f, uint64_t off, void *out, size_
     return true;
 }
 
+/* After a chunk has left its slot, which later copies see. */
+static void mem_await_copies(struct mem_file *f)
+{
+    pthread_mutex_lock(&f->mutex);
+    for (struct list *l = f->handles.next; l != &f->handles; l = l->next)
+        while (atomic_load(&LIST_ITEM(l, struct mem_handle, link)->n_copies) > 0)
+            (void)nanosleep(&(struct timespec){.tv_nsec = 1000}, NULL);
+    pthread_mutex_unlock(&f->mutex);
+}
+
 /* Give back the memory of chunks from number n up to end; they are zeros then. */
 static void mem_chunks_empty(struct mem_file *f, uint64_t n, uint64_t end)
 {
     for (; n < end; n++) {
         struct leaf *leaf = mem_leaf_at(f, n);
-        uint8_t *chunk = mem_chunk_at(f, n);
+        uint8_t *chunk = leaf ? atomic_exchange(&leaf->chunk[n % SLOTS], NULL) : NULL;
 
         if (leaf) atomic_store(&leaf->on_disk[n % SLOTS], false);
-        if (chunk && madvise(chunk, CHUNK_BYTES, MADV_DONTNEED) != 0)
-            memset(chunk, 0, CHUNK_BYTES); /* such as memory that is locked */
+        if (!chunk) continue;
+        mem_await_copies(f);
+        munmap(chunk, CHUNK_BYTES);
     }
 }
 
@@ -239,6 +248,19 @@ static void mem_chunks_free(struct mem_file *f)
         }
         free(leaf);
     }
+}
+
+/* From within one chunk. */
+static void mem_copy(struct mem_handle *h, uint64_t off, void *out, size_t len)
+{
+    atomic_fetch_add(&h->n_copies, 1);
+    const uint8_t *chunk = mem_chunk_at(h->file, off / CHUNK_BYTES);
+
+    if (chunk)
+        memcpy(out, chunk + off % CHUNK_BYTES, len);
+    else
+        memset(out, 0, len);
+    atomic_fetch_sub_explicit(&h->n_copies, 1, memory_order_release);
 }
 
 static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 offset)
@@ -258,13 +280,10 @@ static int mem_read(sqlite3_file *file, void *out, int amount, sqlite3_int64 off
     while (left > 0) {
         size_t at = off % CHUNK_BYTES,
                n = CHUNK_BYTES - at < left ? CHUNK_BYTES - at : left;
-        const uint8_t *chunk = mem_chunk_at(f, off / CHUNK_BYTES);
-        if (mem_is_on_disk(f, off / CHUNK_BYTES)) {
-            if (!mem_overflow_read(f, off, to, n)) return SQLITE_IOERR_READ;
-        } else if (chunk)
-            memcpy(to, chunk + at, n);
-        else
-            memset(to, 0, n);
+        if (!mem_is_on_disk(f, off / CHUNK_BYTES))
+            mem_copy(mem_handle_of(file), off, to, n);
+        else if (!mem_overflow_read(f, off, to, n))
+            return SQLITE_IOERR_READ;
         to += n;
         off += n;
         left -= n;
@@ -553,6 +572,7 @@ static struct mem_file *mem_file_new(const struct db_vfs_mem *fs, const char *na
     struct mem_file *f = calloc(1, sizeof *f);
     if (!f) return NULL;
     list_init(&f->link);
+    list_init(&f->handles);
     f->scratch_dir = fs->scratch_dir;
     if (name && !(f->name = strdup(name))) {
         free(f);
@@ -582,6 +602,9 @@ static int mem_close(sqlite3_file *file)
     struct mem_handle *h = mem_handle_of(file);
 
     mem_unlock(file, SQLITE_LOCK_NONE);
+    pthread_mutex_lock(&h->file->mutex);
+    list_remove(&h->link);
+    pthread_mutex_unlock(&h->file->mutex);
     pthread_mutex_lock(&h->fs->mutex);
     mem_file_unref(h->file);
     pthread_mutex_unlock(&h->fs->mutex);
@@ -636,6 +659,9 @@ static int vfs_open(sqlite3_vfs *v, const char *name, sqlite3_file *file, int fl
         f->refs++;
         h->fs = fs;
         h->file = f;
+        pthread_mutex_lock(&f->mutex);
+        list_push_back(&f->handles, &h->link);
+        pthread_mutex_unlock(&f->mutex);
         h->base.pMethods = &mem_methods;
         if (out_flags) *out_flags = flags;
     }
@@ -750,15 +776,6 @@ void vfs_mem_free(struct db_vfs_mem *m)
 sqlite3_vfs *vfs_mem_vfs(struct db_vfs_mem *m)
 {
     return &m->vfs;
-}
-
-uint64_t vfs_mem_mapped_bytes(struct db_vfs_mem *m, const char *name)
-{
-    pthread_mutex_lock(&m->mutex);
-    struct mem_file *f = mem_file_find(m, name);
-    uint64_t bytes = f ? atomic_load(&f->mapped_bytes) : 0;
-    pthread_mutex_unlock(&m->mutex);
-    return bytes;
 }
 
 uint64_t vfs_mem_size(struct db_vfs_mem *m, const char *name)

@@ -248,8 +248,7 @@ static bool space_database_is_below(const struct space *s)
 
     return left != UINT64_MAX &&
            (left < least / 4 ||
-            space_is_below(s->database.low, left + s->database.unused + s->database.spare,
-                           least));
+            space_is_below(s->database.low, left + s->database.unused, least));
 }
 
 /* Has the file used up the margin of the latest measurement? On a small disk, the writes
@@ -275,10 +274,6 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     left = s->database.path ? space_left_to_file(s, &all) : process_memory_left(&all);
     s->database.left = left;
     s->database.measured_bytes = s->database.bytes;
-    s->database.spare =
-        all == process_address_space() && s->database.mapped > s->database.bytes
-            ? s->database.mapped - s->database.bytes
-            : 0;
     s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
     s->database.low = space_database_is_below(s);
     *changed = s->database.low != was;

@@ -50,11 +50,8 @@ struct space {
         uint64_t look_ms;
         uint64_t measured_bytes; /* bytes at the latest measurement */
         uint64_t bytes,
-            unused;      /* it has, and of these nothing is in; the owner's to set */
-        uint64_t mapped; /* db_bytes_mapped(); the owner sets it when look_ms is due */
-        uint64_t
-            spare; /* the part of that which it can grow into, if address space is short */
-        uint64_t wal_bytes, wal_growth; /* db_measure_wal(); set like mapped */
+            unused; /* it has, and of these nothing is in; the owner's to set */
+        uint64_t wal_bytes, wal_growth; /* db_measure_wal(); the owner's to set */
         uint64_t left;                  /* to take; UINT64_MAX: not known */
         uint64_t least;                 /* less is low */
         uint64_t free;                  /* on its disk, however large a file may be */

@@ -2,6 +2,7 @@
 /* The database on the heap: SQLite's guarantees hold there, with many connections at
  * once. */
 #include <pthread.h>
+#include <sched.h>
 #include <sys/resource.h>
 
 #include "core/base/process.h"
@@ -114,6 +115,87 @@ static bool put(sqlite3_file *f, int from, int to, uint8_t with)
              piece[0] == with && memcmp(piece, piece + 1, BYTES - 1) == 0;
     free(piece);
     return ok;
+}
+
+enum { PIECES = 100, PIECES_BYTES = 30000000 };
+
+static sqlite3_file *open_file(struct db_vfs_mem *fs)
+{
+    sqlite3_vfs *v = vfs_mem_vfs(fs);
+    sqlite3_file *f = calloc(1, (size_t)v->szOsFile);
+
+    assert_non_null(f);
+    assert_int_equal(
+        v->xOpen(v, "/a", f, SQLITE_OPEN_CREATE | SQLITE_OPEN_READWRITE, NULL),
+        SQLITE_OK);
+    return f;
+}
+
+static void close_file(sqlite3_file *f)
+{
+    assert_int_equal(f->pMethods->xClose(f), SQLITE_OK);
+    free(f);
+}
+
+static void a_truncated_file_returns_its_address_space(void **state)
+{
+    struct process_figures full, empty;
+    struct db_vfs_mem *fs;
+
+    (void)state;
+    assert_int_equal(vfs_mem_new(&fs, NULL, NULL), ERR_OK);
+    sqlite3_file *f = open_file(fs);
+
+    assert_true(put(f, 0, PIECES, 1));
+    process_figures(&full);
+    assert_int_equal(f->pMethods->xTruncate(f, 0), SQLITE_OK);
+    process_figures(&empty);
+    assert_true(empty.virtual_bytes + PIECES_BYTES / 2 < full.virtual_bytes);
+    close_file(f);
+    vfs_mem_free(fs);
+}
+
+struct lost_reader {
+    sqlite3_file *file;
+    atomic_uint n_reads;
+    atomic_bool stops;
+};
+
+static void *read_without_a_lock(void *arg)
+{
+    struct lost_reader *r = arg;
+    static uint8_t data[300000];
+
+    while (!atomic_load(&r->stops)) {
+        (void)r->file->pMethods->xRead(r->file, data, sizeof data, 0);
+        atomic_fetch_add(&r->n_reads, 1);
+    }
+    return NULL;
+}
+
+/* A copy from an unmapped chunk would crash. */
+static void a_reader_without_a_lock_survives_a_truncation(void **state)
+{
+    struct db_vfs_mem *fs;
+    pthread_t thread;
+
+    (void)state;
+    assert_int_equal(vfs_mem_new(&fs, NULL, NULL), ERR_OK);
+    sqlite3_file *f = open_file(fs);
+    struct lost_reader r = {.file = open_file(fs)};
+
+    assert_int_equal(pthread_create(&thread, NULL, read_without_a_lock, &r), 0);
+    for (int i = 0; i < 20; i++) {
+        assert_true(put(f, 0, 1, 1));
+        for (unsigned n = atomic_load(&r.n_reads); atomic_load(&r.n_reads) < n + 2;)
+            sched_yield();
+        assert_int_equal(f->pMethods->xTruncate(f, 0), SQLITE_OK);
+    }
+    atomic_store(&r.stops, true);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    close_file(r.file);
+    close_file(f);
+    vfs_mem_free(fs);
 }
 
 static void what_memory_has_no_room_for_goes_to_the_disk(void **state)
@@ -461,6 +543,8 @@ int main(void)
         cmocka_unit_test(a_rolled_back_transaction_leaves_nothing),
         cmocka_unit_test(the_wal_is_used_again_and_its_memory_given_back),
         cmocka_unit_test(what_was_undone_takes_no_memory),
+        cmocka_unit_test(a_truncated_file_returns_its_address_space),
+        cmocka_unit_test(a_reader_without_a_lock_survives_a_truncation),
         cmocka_unit_test(what_memory_has_no_room_for_goes_to_the_disk),
         cmocka_unit_test(a_wal_without_a_disk_takes_what_memory_is_left),
         cmocka_unit_test(a_long_reader_keeps_its_state),
