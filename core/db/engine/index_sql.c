@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <sqlite3.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "core/db/sql/text.h"
@@ -52,6 +53,28 @@ bool index_sql_is_stable(const char *sql)
         has_collation |= IS_AMONG(&t, "collate");
     }
     return !(has_in && has_collation); /* 3.55.0 ignores a collation in the list */
+}
+
+/* Any token counts, because SQLite also takes a string or a keyword for a column's name. */
+bool index_sql_may_use(const char *sql, const char *columns)
+{
+    const char *end = sql + strlen(sql), *columns_end = columns + strlen(columns);
+    bool may_use = false;
+    struct db_token t;
+
+    while (sql_token(&sql, end, &t) && *t.at != '(') continue;
+    while (!may_use && sql_token(&columns, columns_end, &t)) {
+        char *column = sql_token_text(&t);
+
+        for (const char *at = sql; !may_use && sql_token(&at, end, &t);) {
+            char *name = sql_token_text(&t);
+
+            may_use = !column || !name || sqlite3_stricmp(name, column) == 0;
+            free(name);
+        }
+        free(column);
+    }
+    return may_use;
 }
 
 /* An index has no subquery, and WHERE is never a name without quotes. */

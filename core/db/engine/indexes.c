@@ -33,7 +33,8 @@ static const char list[] =
     "  group_concat(format('b.\"%w\" = a.\"%w\" COLLATE \"%w\"', x.name, x.name, x.coll),"
     "   ' AND ') FILTER (WHERE x.key), NULL),"
     " t.name COLLATE NOCASE IN (" DB_TABLES_WITH_LIKE "),"
-    " EXISTS (SELECT 1 FROM temp.pragma_table_xinfo(t.name) AS c"
+    " (SELECT group_concat(format('\"%w\"', c.name), ' ')"
+    "  FROM temp.pragma_table_xinfo(t.name) AS c"
     "  WHERE c.hidden = 2 OR " HAS_CHANGED_DEFAULT ")"
     " FROM sqlite_schema AS t"
     " JOIN temp.pragma_index_list(t.name) AS l"
@@ -68,9 +69,10 @@ static int indexes_add(struct indexes *in, sqlite3_stmt *s)
         .keys = indexes_text_of(s, 5),
         .finds = is_table ? indexes_text_of(s, 6) : NULL,
         .has_like = sqlite3_column_int(s, 7) != 0,
-        .has_computed_column = sqlite3_column_int(s, 8) != 0,
+        .computed_columns = indexes_text_of(s, 8),
     };
-    if (!i->name || !i->table || !i->columns || !i->keys || (is_table && !i->finds))
+    if (!i->name || !i->table || !i->columns || !i->keys || !i->computed_columns ||
+        (is_table && !i->finds))
         return SQLITE_NOMEM;
     if (!is_table && (i->computed || i->ordered)) i->state = MAY_NOT_FIT;
     return SQLITE_OK;
@@ -95,7 +97,8 @@ static int indexes_note_sql(struct index *i, const char *sql)
 {
     const char *condition = index_sql_condition(sql);
 
-    i->is_stable = !i->has_computed_column && index_sql_is_stable(sql);
+    i->is_stable =
+        index_sql_is_stable(sql) && !index_sql_may_use(sql, i->computed_columns);
     if (condition) i->condition = strdup(condition);
     return condition && !i->condition ? SQLITE_NOMEM : SQLITE_OK;
 }
@@ -149,6 +152,7 @@ void indexes_fini(struct indexes *in)
         free(in->all[i].keys);
         free(in->all[i].finds);
         free(in->all[i].condition);
+        free(in->all[i].computed_columns);
     }
     free(in->all);
 }

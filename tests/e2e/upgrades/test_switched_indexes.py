@@ -67,6 +67,16 @@ def test_a_long_list_of_indexes_says_how_many_it_omits(node):
     assert more == f"{200 - len(names.split(', '))} more"
 
 
+def test_a_generated_column_concerns_only_the_indexes_that_use_it(node):
+    uses = ["t(lower(DAY))", "t(d) WHERE t.day IS NULL", "t(d) WHERE [a \"b] > 1", "t('day')", "t(d) WHERE `later` > 1", "t(d) WHERE price = '1.5'"]
+    node.start(KEEP).execute(
+        'CREATE TABLE t(d, day AS (date(d)), "a ""b" AS (time(d)), later AS (day), kept AS (date(d)) STORED, daybreak, price TEXT DEFAULT 1.50)',
+        *(f"CREATE INDEX uses_{n} ON {sql}" for n, sql in enumerate(uses)),
+        "CREATE INDEX day ON t(lower(d))", "CREATE UNIQUE INDEX other ON t(d) WHERE daybreak IS NULL AND kept > '2026'")
+    node.restart()
+    assert set(wait_until(lambda: rules_of(node).get("indexes_to_check"), "the indexes").split(", ")) == {f"uses_{n}" for n in range(len(uses))}
+
+
 def test_the_switch_rebuilds_the_wrong_indexes_and_no_others(node, mode):
     too_many, too_few = "date(d) = '2026-01-01'", "date(d) = '2026-01-02'"
     node.start(KEEP, *mode).execute(
