@@ -23,6 +23,7 @@ static const struct {
     {{"PRAGMA foreign_keys=ON", "UPDATE t1 SET a = 1 WHERE id = 1"}, 0},
     {{"PRAGMA recursive_triggers=OFF", "UPDATE t1 SET a = 1 WHERE id = 1"}, 0},
     {{"BEGIN; PRAGMA defer_foreign_keys=ON", "DELETE FROM t2 WHERE id = 1", "COMMIT"}, 0},
+    {{"CREATE TABLE IF NOT EXISTS t1(a UNIQUE)", WORDS}, 0},
 };
 
 static void open_with_tables(struct fixture *f, bool on_disk)
@@ -101,6 +102,26 @@ static void a_restarted_node_counts_the_same_steps_and_stores_the_same_rows(void
     for (int n = 0; n < 2; n++) fixture_close(&f[n]);
 }
 
+static void only_a_create_that_creates_outdates_other_connections(void **state)
+{
+    static const char *const CREATES[] = {
+        "CREATE TABLE IF NOT EXISTS t(a)",
+        "CREATE TABLE IF NOT EXISTS u AS SELECT 1",
+        "CREATE VIEW IF NOT EXISTS v AS SELECT 1",
+        "CREATE INDEX IF NOT EXISTS i ON t(a)",
+        "CREATE TRIGGER IF NOT EXISTS g AFTER INSERT ON t BEGIN SELECT 1; END",
+        "CREATE VIRTUAL TABLE IF NOT EXISTS f USING fts5(body)"};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < sizeof CREATES / sizeof *CREATES; i++)
+        for (int exists = 0; exists < 2; exists++) {
+            const unsigned schemas = atomic_load(&f->db->schemas);
+
+            assert_null(strstr(execute(f, CREATES[i], NULL), "error"));
+            assert_int_equal(atomic_load(&f->db->schemas) == schemas, exists);
+        }
+}
+
 /* While they are enforced, each statement has to commit by itself. */
 static void deferred_keys_are_checked_once_a_pragma_enforces_them(void **state)
 {
@@ -120,6 +141,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(ordinary_writes_parse_no_schema),
         cmocka_unit_test(a_restarted_node_counts_the_same_steps_and_stores_the_same_rows),
+        cmocka_unit_test_setup_teardown(
+            only_a_create_that_creates_outdates_other_connections, fixture_setup,
+            fixture_teardown),
         cmocka_unit_test_setup_teardown(
             deferred_keys_are_checked_once_a_pragma_enforces_them, fixture_setup,
             fixture_teardown),
