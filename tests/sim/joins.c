@@ -60,6 +60,7 @@ struct admission_step __wrap_admission_next(const struct raft_config *c,
     struct sim *w = host_world();
     struct host *h = host_find(w, q->id);
 
+    h->asked_former |= host_is_outside(host_find(w, leader));
     if (!q->again) {
         h->first_joins++;
         h->dismissed_at = 0;
@@ -79,7 +80,7 @@ static void ask_anybody(struct sim *w, struct event *e)
     struct host *h = e->host, *whom = &w->hosts[sim_below(w, HOSTS)];
 
     if (h->asking) return;
-    if (whom != h && whom->up)
+    if (whom != h && whom->up && !(h->avoids_former && host_is_outside(whom)))
         ask(h, whom);
     else
         joins_ask(h, AGAIN_MS);

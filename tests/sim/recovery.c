@@ -175,6 +175,7 @@ void recovery_join(struct sim *w)
     if (raft_config_find(raft_config(sim_leader(w)->raft), h->id)) return;
     losses_lose(h);
     h->member_of_story = true;
+    h->asked_former = false;
     if (!host_start(h)) return;
     joins_ask(h, 1);
     while (!w->violation[0] && !raft_config_find(raft_config(h->raft), h->id)) {

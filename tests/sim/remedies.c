@@ -68,13 +68,28 @@ static bool move_back(struct host *caller)
     return false;
 }
 
+/* Its -join named nodes of both the recovered cluster and the former one. Both admitted it, and the
+ * former one's log came first. */
+static bool rejoin_recovered(struct host *h)
+{
+    const struct host *leader = sim_leader(h->w);
+
+    if (!h->asked_former || !host_is_outside(h) || !leader ||
+        !raft_config_find(raft_config(leader->raft), h->id))
+        return false;
+    sim_say(h->w, 0, h, "has joined the former cluster, and the operator empties it");
+    h->avoids_former = true;
+    losses_lose(h);
+    return host_start(h);
+}
+
 bool remedies_apply(struct sim *w)
 {
     struct host *newest = NULL;
     bool applied = false;
 
     for (struct host *h = w->hosts; h < w->hosts + HOSTS; h++) {
-        applied |= readmit_original(h);
+        applied |= readmit_original(h) || rejoin_recovered(h);
         if (h->up &&
             (!newest || raft_config(h->raft)->index > raft_config(newest->raft)->index))
             newest = h;

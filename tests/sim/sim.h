@@ -159,6 +159,8 @@ struct host {
     struct net_channel *to_ask;
     struct net_request *asking; /* to be let in; NULL: it is not */
     bool joined, again;         /* it was, since it began to ask; before that */
+    bool asked_former;          /* cluster's leader for admission, after a recovery */
+    bool avoids_former;         /* its -join names no node of that cluster */
     uint64_t first_joins;       /* requests from a start that any leader has considered */
     uint64_t
         dismissed_at;  /* the index of an operator's removal, since the last; 0 = none */
