@@ -1,12 +1,29 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * Commands whose arguments are literal text: .print and .separator.
+ * The words of a command, and commands whose arguments are literal text: .print and .separator.
  */
 #include <stdlib.h>
 #include <string.h>
 
 #include "cli/shell/commands.h"
 #include "cli/shell/session.h"
+#include "cli/text/shown.h"
+
+char *commands_word(char **arg)
+{
+    char *word = *arg + strspn(*arg, " \t"), *end;
+
+    if (*word == '"' || *word == '\'') {
+        end = strchr(word + 1, *word);
+        if (end) word++;
+    } else {
+        end = NULL;
+    }
+    if (!end) end = word + strcspn(word, " \t");
+    *arg = end + (*end != '\0');
+    *end = '\0';
+    return word;
+}
 
 /* Split off the next word in place, or return NULL at the end. Backslash escapes are
  * resolved except inside single quotes. */
@@ -51,7 +68,8 @@ void command_print(struct session *s, const char *arg)
         memmove(copy + len, word, n + 1);
         len += n;
     }
-    labels_put(s, LABEL_RESULTS, copy, len);
+    shown_put(s->output, copy, len);
+    putc('\n', s->output);
     free(copy);
 }
 

@@ -1,61 +1,48 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * live: a transaction that a person has begun, and that the server holds open.  Each statement
- * runs at once.  Those of scripts are gathered instead (transaction.h), as are all where the
- * server can't do this.
+ * live: the open transaction of the session's connection.
  *
- *            BEGIN          no answer to COMMIT
- *     NONE --------> OPEN ----------------------> DOUBTFUL, which COMMIT asks about again
+ *            BEGIN          no response to COMMIT
+ *     NONE --------> OPEN ----------------------> DOUBTFUL, where COMMIT asks again
  *      ^  <--------   |
- *      |  COMMIT,     | lost, a conflict, an error that nobody saw in time
+ *      |  COMMIT,     | lost, a conflict, an error that no user saw in time
  *      |  ROLLBACK    v
  *      +----------- FAILED
  *         ROLLBACK
  *
- * A BEGIN that fails leads to FAILED at once, which a right one leaves, too.
- *
- * Whatever became of it, no statement that was meant for it runs outside it.
+ * A failed BEGIN leads to FAILED too, and a valid one leaves it. So no statement that was
+ * meant for a transaction runs outside it.
  */
 #ifndef CLI_SHELL_LIVE_H
 #define CLI_SHELL_LIVE_H
 
-#include <stdbool.h>
+#include "cli/shell/session.h"
 
-#include "cli/client/tx.h"
-#include "cli/text/transaction.h"
-
-struct session;
-
-enum live_state { LIVE_NONE, LIVE_OPEN, LIVE_FAILED, LIVE_DOUBTFUL };
-
-struct live { /* begins with zeros */
-    enum live_state state;
-    bool unbegun; /* FAILED, as its BEGIN has */
-    struct tx tx;
-    struct transaction shape; /* its savepoints: which RELEASE commits? */
-};
-
-/* Something has failed, and what follows was written without knowing that. */
-void live_doom(struct live *l);
-
-/* What stands before the '>' of the prompt. */
-const char *live_sign(const struct live *l);
-
-/* Open one by this BEGIN or SAVEPOINT.  It stays LIVE_NONE where the server holds none, and
- * nothing was run then.  False: it has failed, which was reported. */
+/* Send a BEGIN or SAVEPOINT. Returns false after reporting a failure. */
 bool live_begin(struct session *s, const char *sql);
 
-/* What was to begin one has failed: say so, and run nothing of what was meant for it. */
+/* Record a statement that has run or is queued. Returns false after reporting a failure. */
+bool live_note(struct session *s, const char *sql);
+
+/* Run a statement in the transaction, as session_sql() does outside one. */
+enum session_sql live_sql(struct session *s, const char *sql, bool may_go_on);
+
+/* Run statements that may begin the transaction, but do not end it. An error fails it. */
+bool live_send_list(struct session *s, struct sqltext_list list);
+
+/* Run a query of a command and show its rows, inside the transaction if there is one. */
+void live_query(struct session *s, const char *sql);
+
+/* Report that a BEGIN has failed, and run none of the statements that were meant for it. */
 void live_fail_to_begin(struct session *s);
 
 /* Another BEGIN has come: forget one that has failed. */
 void live_forget_unbegun(struct session *s);
 
-/* Run the session's gathered transaction one statement at a time, so that it commits only
- * after all its rows have been written out. False: it failed, which was reported. */
-bool live_run_gathered(struct session *s);
+/* Forget a transaction that the server does not hold. */
+void live_close(struct session *s);
 
-/* The person leaves: roll back, and say so. */
+/* The input is over: roll back an open transaction, and report that. */
 void live_end(struct session *s);
 
 #endif

@@ -1,5 +1,4 @@
 /* SPDX-License-Identifier: MIT */
-/* session->parameters maps each name to [name, SQL literal, JSON text]. */
 #include "cli/shell/parameters.h"
 
 #include <stdlib.h>
@@ -10,38 +9,11 @@
 #include "cli/text/json.h"
 #include "cli/text/shown.h"
 
-enum field { FIELD_NAME, FIELD_LITERAL, FIELD_JSON };
-
-static const char *parameters_field(const json_t *entry, enum field field)
+static const char *parameters_field(const json_t *entry, enum parameter_field field)
 {
     const char *text = json_string_value(json_array_get(entry, field));
 
     return text ? text : "";
-}
-
-void parameters_append_statement(const struct session *s, struct buf *out,
-                                 const char *sql)
-{
-    const char *at = json_object_size(s->parameters) > 0 ? sql : "";
-    bool bound = false;
-
-    for (struct sqltext_word w; (w = sqltext_next(&at)).len > 0;) {
-        const json_t *entry = json_object_getn(s->parameters, w.at, w.len);
-
-        if (!entry) continue;
-        if (!bound) {
-            buf_append_u8(out, '[');
-            json_append_string(out, sql, strlen(sql));
-        }
-        buf_append_str(out, bound ? "," : ",{");
-        json_append_string(out, w.at + 1, w.len - 1);
-        buf_printf(out, ":%s", parameters_field(entry, FIELD_JSON));
-        bound = true;
-    }
-    if (bound)
-        buf_append_str(out, "}]");
-    else
-        json_append_string(out, sql, strlen(sql));
 }
 
 /* As in sqlite3, a value that is not a valid expression is text. */
@@ -79,7 +51,7 @@ static void parameters_set(struct session *s, const char *name, const char *valu
     json_t *rows = buf_error(&sql) ? NULL : session_ask(s, (const char *)sql.data);
     json_t *entry = json_array_get(rows, 0);
 
-    if (!*parameters_field(entry, FIELD_JSON) ||
+    if (!*parameters_field(entry, PARAMETER_JSON) ||
         json_object_set(s->parameters, name, entry))
         session_fail(s, "%s was not set; write the value in the statement instead", name);
     json_decref(rows);
@@ -93,8 +65,8 @@ static void parameters_list(struct session *s)
 
     json_object_foreach(s->parameters, key, entry)
     {
-        const char *name = parameters_field(entry, FIELD_NAME),
-                   *literal = parameters_field(entry, FIELD_LITERAL);
+        const char *name = parameters_field(entry, PARAMETER_NAME),
+                   *literal = parameters_field(entry, PARAMETER_LITERAL);
 
         shown_put(s->output, name, strlen(name));
         putc(' ', s->output);

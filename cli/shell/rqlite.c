@@ -70,12 +70,10 @@ static void rqlite_print_man(void)
     man_item(out, "?>", NULL,
              "COMMIT got no response. Repeat it to learn the outcome; it is never "
              "applied twice.");
-    man_item(
-        out, "(transaction)>", NULL,
-        "Buffered: after .gather on, or with a server that lacks interactive "
-        "transactions. COMMIT sends one atomic request and prints its rows; ROLLBACK "
-        "discards it. If only the last statement fails, it is removed and you can repeat "
-        "COMMIT. Any other failed statement discards the transaction.");
+    man_text(out,
+             "In a script, an error inside a transaction rolls it back and stops the "
+             "script. rqlite has one connection for all its clients, so the shell "
+             "refuses BEGIN and SAVEPOINT there.");
     man_section(out, "OPTIONS");
     options_man(out);
     man_section(out, "COMMANDS");

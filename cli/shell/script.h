@@ -1,96 +1,79 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * script: lines become whole statements, which are run.
+ * script: splits lines of input into statements and commands, and runs them.
  *
- * A statement ends with ';', and what ends so is never cut at a line break.  Only text in which
- * no ';' comes before the input, the paste or a command ends it is taken line by line, and only
- * if every line is a statement; otherwise it is one.  Reads are answered as soon as no more input
- * waits.  A write that is typed may look complete and go on all the same: see unterminated.h.
+ * A statement ends with ';'. Text without one runs line by line only if every line is a
+ * statement, and otherwise as one. A typed write may look complete and still continue: see
+ * unterminated.h.
  *
- * A command, too, ends such a statement, but only if no more of it comes behind: to the sqlite3
- * shell "DELETE FROM t / .headers on / WHERE id = 1;" is one statement, which is wrong.  Who says
- * "quit" to a pipe need not write more, unless half of the statement could do harm.
+ * A command also ends a statement that lacks its ';', but only if the statement does not continue
+ * after it. To sqlite3, "DELETE FROM t / .headers on / WHERE id = 1;" is one invalid statement.
  *
- * Statements within a transaction are gathered (transaction.h), unless a person has begun it
- * (live.h).  When one fails, what follows it on the same line is not run, and nothing of a
- * transaction is done that has lost statements so.
+ * After an error, the rest of its line is skipped. No statement of a transaction runs if its
+ * BEGIN was skipped.
  */
 #ifndef CLI_SHELL_SCRIPT_H
 #define CLI_SHELL_SCRIPT_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdio.h>
-
-#include "cli/shell/pasted.h"
-#include "cli/text/past.h"
-#include "cli/text/sqltext.h"
-#include "cli/text/transaction.h"
-#include "core/base/buf.h"
-
-struct session;
+#include "cli/shell/session.h"
 
 struct script {
     struct session *session; /* borrowed */
-    bool typed;              /* by a person, on a terminal, who sees each answer */
-    bool by_hand;            /* the same, where the answers may go elsewhere: | tee */
-    bool prompts;            /* print one in front of what a line does */
-    struct buf pending;      /* the lines that are not run yet */
+    bool typed;              /* at a terminal that also shows the results */
+    bool by_hand;            /* at a terminal, wherever the results go */
+    bool prompts;            /* print a prompt before the output of each line */
+    bool is_pipe;            /* its writer may be waiting for output */
+    unsigned lines;          /* read so far */
+    bool over;               /* after .quit */
+    bool warned_of_rows;     /* that a dump has left out */
+
+    /* As in sqlite3, CR LF means LF in a script from Windows, also inside values. */
+    enum { SCRIPT_UNKNOWN, SCRIPT_WINDOWS, SCRIPT_UNIX } breaks;
+
+    struct buf pending; /* lines of a statement that has not ended */
     struct sqltext state;
-    struct buf held; /* lines behind them that may end the statement, or belong to it */
-    unsigned held_from; /* the number of the first */
-    bool incomplete;    /* the server said so: more must come */
-    bool waits;         /* what is pending was typed, and waits for its ';' */
-    unsigned from;      /* the number of its first line */
-    bool told;          /* that a write which was typed waits for its ';' */
-    bool lacks_rows;    /* it is a dump that says so, and that was told */
-    bool behind_error;  /* in the line of the statement at hand */
-    char *last_query;   /* owned; typed without ';', so the next line may extend it */
-    bool sent_at_enter; /* the previous line was a write without ';' */
-    bool semicolons;    /* the user types optional ones, so Enter ends no write */
-    struct pasted pasted;
+    unsigned from;   /* the number of its first line */
+    bool incomplete; /* the server needs more of it */
+    bool waits;      /* it was typed, and waits for its ';' */
 
-    /* What was written on Windows has CR LF for every line break, also for those in
-     * values, and means LF, as the sqlite3 shell reads it. */
-    enum { SCRIPT_UNKNOWN, SCRIPT_WINDOWS, SCRIPT_UNIX } breaks; /* of its lines so far */
+    struct buf held; /* later lines that either end it or belong to it, each with a NUL */
+    unsigned held_from;
 
-    bool together; /* all statements go in one request */
-    bool ends;     /* the transaction that is implied in it or in one that it reads */
-    bool looked;   /* ahead: it is known what its statements need */
-    bool looks;    /* runs nothing, and finds out about together */
-    bool emptied;  /* the counters, outside a transaction, by what it looked at */
-    struct transaction looked_at; /* or, of one that is typed, what was left out */
-    struct past behind;           /* what it looked at before that */
-    unsigned lines;               /* taken so far */
-    bool over;                    /* it said .quit */
+    /* Typed input. */
+    char *last_query;    /* owned; it had no ';', so the next line may extend it */
+    bool sent_at_enter;  /* the previous line was a write without ';' */
+    bool semicolons;     /* the user types optional ones, so Enter ends no write */
+    bool explained_wait; /* the user has been told that a write waits for its ';' */
+    struct transaction
+        skipped; /* what the skipped statements of a paste would leave open */
 };
 
 void script_init(struct script *sc, struct session *s);
 void script_fini(struct script *sc);
 
-/* Take the next line, with or without its newline: a command, or SQL, of which is run what
- * it completes. */
+/* Take the next line, with or without its newline, and run what it completes. */
 void script_line(struct script *sc, const char *line, size_t len);
 
 /* Take all lines of a file, unless the script ends before. */
 void script_read(struct script *sc, FILE *f);
 
-/* Is a statement under way? */
+/* Has a statement begun and not ended? */
 bool script_is_pending(const struct script *sc);
 
-/* Nobody is typing on: run what is there if it is complete. */
+/* The input has paused: run the pending statement if it is complete. */
 void script_pause(struct script *sc);
 
-/* No more lines: run what is there, but no write that was typed without its ';'. */
+/* Run the pending statement, unless it is a typed write without its ';'. */
 void script_end(struct script *sc);
 
-/* The script is over: run what is there, and all that was gathered for one request.  If it
- * ends within a transaction of its own, it was cut off, and nothing is done. */
-void script_finish(struct script *sc);
-
+/* Discard the pending statement. */
 void script_drop(struct script *sc);
 
-/* Read ahead, if the file can go back: must its statements stay together? */
-void script_look(struct script *sc, FILE *f);
+/* script_end(), and send the batch unless an outer script continues it. If the script has been
+ * stopped, discard both. */
+void script_finish(struct script *sc);
+
+/* Run a file as a script inside the current one. This is session->run_script. */
+void script_run_file(struct session *s, FILE *f);
 
 #endif

@@ -4,8 +4,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "cli/text/sqltext.h"
-
 /* INSERT ... VALUES(Inf): the sqlite3 shell's word for an infinite number, which is no
  * SQL. */
 static bool dumped_inserts_infinite(const char *sql)
@@ -48,14 +46,12 @@ static bool dumped_ends_as_behind(const char *rest, size_t len)
 /* Dumps of rqlite and of tools make the tables behind a virtual one, too: CREATE VIRTUAL
  * TABLE f, then CREATE TABLE 'f_data', which some drop before. Later versions of rqlite
  * only refill them, and begin with DELETE FROM "f_data". */
-static bool dumped_makes_behind(const struct transaction *t)
+static bool dumped_makes_behind(struct sqltext_list list)
 {
     const char *virtual = NULL, *name;
     size_t len = 0, n;
 
-    for (size_t i = 0; i < t->n; i++) {
-        const char *at = t->statements[i];
-
+    for (const char *at; (at = sqltext_pop(&list));) {
         bool deletes = sqltext_skip(&at, "DELETE");
 
         if (!deletes && !sqltext_skip(&at, "CREATE") && !sqltext_skip(&at, "DROP"))
@@ -88,13 +84,8 @@ static bool dumped_take_counters(const char **at)
     return sqltext_is(name, len, "sqlite_sequence");
 }
 
-bool dumped_tells_counter(const char *sql)
-{
-    return sqltext_skip(&sql, "INSERT") && sqltext_skip(&sql, "INTO") &&
-           dumped_take_counters(&sql);
-}
-
-bool dumped_empties_counters(const char *sql)
+/* Some dumps add WHERE 1. */
+static bool dumped_empties_counters(const char *sql)
 {
     const char *at = sql;
     size_t len;
@@ -108,24 +99,29 @@ bool dumped_empties_counters(const char *sql)
     return len == 0;
 }
 
-bool dumped_needs_load(const struct transaction *t, bool connected)
+bool dumped_sets_schema(const char *sql, bool on)
+{
+    static const char *const OFF[] = {"OFF", "0", "NO", "FALSE", "RESET"};
+
+    if (!sqltext_skip(&sql, "PRAGMA") || !sqltext_skip(&sql, "writable_schema") ||
+        !(sqltext_skip(&sql, "=") || sqltext_skip(&sql, "(")))
+        return false;
+    const struct sqltext_word value = sqltext_next(&sql);
+
+    for (size_t i = 0; i < sizeof OFF / sizeof *OFF; i++)
+        if (sqltext_is_called(value, OFF[i])) return !on;
+    return on;
+}
+
+bool dumped_needs_load(struct sqltext_list list)
 {
     bool creates = false, counts = false;
 
-    if (t->encoding || dumped_makes_behind(t)) return true;
-    if (transaction_only_sets(t)) return false; /* that is meant for everybody */
-    for (size_t i = 0; i < t->n; i++) {
-        size_t len;
-        const char *token = sqltext_token(t->statements[i], &len);
-
-        if (dumped_inserts_infinite(t->statements[i])) return true;
-        counts |= dumped_empties_counters(token);
-        creates |= sqltext_is(token, len, "CREATE");
-        if (!connected && transaction_sets(token)) return true;
-        if (sqltext_skip(&token, "PRAGMA") &&
-            (sqltext_skip(&token, "writable_schema") ||
-             (!connected && sqltext_skip(&token, "ignore_check_constraints"))))
-            return true;
+    if (dumped_makes_behind(list)) return true;
+    for (const char *sql; (sql = sqltext_pop(&list));) {
+        if (dumped_inserts_infinite(sql) || dumped_sets_schema(sql, true)) return true;
+        counts |= dumped_empties_counters(sql);
+        creates |= sqltext_skip(&sql, "CREATE");
     }
     return creates && counts;
 }

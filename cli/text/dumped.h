@@ -1,23 +1,19 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * dumped: by what the statements of a dump are told from others.  Pure.
+ * dumped: recognizes the statements of a dump that only /db/load understands. Pure.
  */
 #ifndef CLI_TEXT_DUMPED_H
 #define CLI_TEXT_DUMPED_H
 
 #include <stdbool.h>
 
-#include "cli/text/transaction.h"
+#include "cli/text/sqltext.h"
 
-/* Is the transaction a dump, in which some tables are described and not created, counters
- * are set that may not be there, or rows are taken unseen?  Without a connection, only a load
- * keeps settings private. */
-bool dumped_needs_load(const struct transaction *t, bool connected);
+/* Does it edit the schema table, fill shadow tables, write Inf for a number, or reset the
+ * counters of the tables that it creates? */
+bool dumped_needs_load(struct sqltext_list list);
 
-/* DELETE FROM sqlite_sequence, where a file has a table with AUTOINCREMENT.  Some say WHERE 1. */
-bool dumped_empties_counters(const char *sql);
-
-/* INSERT INTO sqlite_sequence. */
-bool dumped_tells_counter(const char *sql);
+/* Does it set PRAGMA writable_schema to this value? */
+bool dumped_sets_schema(const char *sql, bool on);
 
 #endif

@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/sqltext.h"
 #include "core/base/buf.h"
 
 struct object {
     struct sqltext_word type, name;
+    bool in_temp; /* its name says so */
 };
 
 /* TABLE IF EXISTS temp.t. The name is empty in any other schema. */
@@ -22,19 +22,17 @@ static struct object leftover_read_object(const char **at)
     }
     o.name = sqltext_next(at);
     if (!sqltext_skip(at, ".")) return o;
-    bool temp = sqltext_is_called(o.name, "temp");
-
+    o.in_temp = sqltext_is_called(o.name, "temp");
     o.name = sqltext_next(at);
-    if (!temp) o.name.len = 0;
+    if (!o.in_temp) o.name.len = 0;
     return o;
 }
 
-static bool leftover_is_dropped(const struct transaction *t, size_t from, struct object o)
+static bool leftover_is_dropped(struct sqltext_list rest, struct object o)
 {
     bool dropped = false;
 
-    for (size_t i = from; i < t->n; i++) {
-        const char *at = t->statements[i];
+    for (const char *at; (at = sqltext_pop(&rest));) {
         bool drops = sqltext_skip(&at, "DROP");
 
         if (sqltext_skip(&at, "ROLLBACK")) return false;
@@ -50,27 +48,26 @@ static bool leftover_is_dropped(const struct transaction *t, size_t from, struct
     return dropped;
 }
 
-bool leftover_temp(const struct transaction *t)
+bool leftover_temp(struct sqltext_list list)
 {
-    for (size_t i = 0; i < t->n; i++) {
-        const char *at = t->statements[i];
+    for (const char *at; (at = sqltext_pop(&list));) {
+        if (!sqltext_skip(&at, "CREATE")) continue;
+        bool is_temp = sqltext_skip(&at, "TEMP") || sqltext_skip(&at, "TEMPORARY");
 
-        if (!transaction_makes_temporary(at) || !sqltext_skip(&at, "CREATE")) continue;
         if (sqltext_skip(&at, "UNIQUE") || sqltext_skip(&at, "INDEX")) continue;
-        (void)(sqltext_skip(&at, "TEMP") || sqltext_skip(&at, "TEMPORARY") ||
-               sqltext_skip(&at, "VIRTUAL"));
-        if (!leftover_is_dropped(t, i + 1, leftover_read_object(&at))) return true;
+        (void)sqltext_skip(&at, "VIRTUAL");
+        const struct object o = leftover_read_object(&at);
+
+        if ((is_temp || o.in_temp) && !leftover_is_dropped(list, o)) return true;
     }
     return false;
 }
 
-bool leftover_attached(const struct transaction *t)
+static bool leftover_attached(struct sqltext_list list)
 {
-    size_t attached = 0, detached = t->n_detached;
+    size_t attached = 0, detached = 0;
 
-    for (size_t i = 0; i < t->n; i++) {
-        const char *at = t->statements[i];
-
+    for (const char *at; (at = sqltext_pop(&list));) {
         attached += sqltext_skip(&at, "ATTACH");
         detached += sqltext_skip(&at, "DETACH");
     }
@@ -94,19 +91,10 @@ static void leftover_keep(struct buf *kept, const char *at, const char *end)
 /* All together, as a ROLLBACK takes back those before it. */
 static bool leftover_after(const struct buf *kept)
 {
-    char *text = (char *)kept->data, **statements;
-    size_t n = 0;
-    bool left;
+    struct sqltext_list all = {.first = (const char *)kept->data};
 
-    for (size_t i = 0; i < kept->len; i++) n += text[i] == '\0';
-    statements = calloc(n + 1, sizeof *statements);
-    if (!statements) return true;
-    for (size_t i = 0; i < n; text += strlen(text) + 1) statements[i++] = text;
-    const struct transaction all = {.statements = statements, .n = n};
-
-    left = leftover_temp(&all) || leftover_attached(&all);
-    free(statements);
-    return left;
+    for (size_t i = 0; i < kept->len; i++) all.n += kept->data[i] == '\0';
+    return leftover_temp(all) || leftover_attached(all);
 }
 
 /* Most files are dumps, which may be large, and need no closer look. */

@@ -9,10 +9,9 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-#include "cli/text/transaction.h"
+#include "cli/text/sqltext.h"
 
-bool leftover_temp(const struct transaction *t);
-bool leftover_attached(const struct transaction *t);
+bool leftover_temp(struct sqltext_list list);
 
 /* Either kind, in a SQL file, which is rewound. */
 bool leftover_in(FILE *f);

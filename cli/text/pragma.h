@@ -20,8 +20,6 @@ enum pragma_role {
     PRAGMA_DOUBTFUL /* it has the name of one of these, in a form that we do not know */
 };
 
-enum { PRAGMA_SWITCHES = 6 }; /* so many are of keys or of meaning */
-
 struct pragma {
     enum pragma_role role;
     const char *name; /* in small letters, for ever; NULL if it is handed on */

@@ -124,6 +124,15 @@ bool sqltext_is_called(struct sqltext_word w, const char *name);
 /* Append it as a string or a name: quote is ' or ", and doubled in it. */
 void sqltext_quote(struct buf *out, char quote, const char *text, size_t len);
 
+/* Statements that follow each other in memory, each with its NUL. */
+struct sqltext_list {
+    const char *first;
+    size_t n;
+};
+
+/* Take the first statement off the list. Returns NULL if it is empty. */
+const char *sqltext_pop(struct sqltext_list *list);
+
 /* Past the mark that a file may begin with: commands begin there. */
 const char *sqltext_unmarked(const char *line);
 

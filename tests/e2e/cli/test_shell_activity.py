@@ -8,6 +8,7 @@ from types import SimpleNamespace
 
 import pytest
 from conftest import PATIENCE, RQLITE, wait_until
+from fake_connections import reported, with_connections
 from test_shell import commands, environment, fake, terminal  # noqa: F401
 
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n"
@@ -128,7 +129,7 @@ def test_failure_class_decides_whether_a_commit_is_in_doubt(node, server, fake):
     for statements, failure in [(["BEGIN"], "ROLLED_BACK"), (["INSERT INTO t VALUES (1)", "BEGIN"], "EXECUTED"), (["SELECT 1"], None)]:
         assert node.post("/db/execute", statements).headers.get("Rqlite-Error") == failure
     for failure, text in [("OUTCOME_UNKNOWN", "new words"), ("ROLLED_BACK", "will be applied")]:
-        other = fake({("POST", "/db/request?transaction"): (200, json.dumps({"error": text}), {"Rqlite-Error": failure})})
+        other = with_connections(fake, lambda _, failure=failure, text=text: reported(failure=failure, error=text))
         output = commands(other, "BEGIN;", "DELETE FROM t;", "COMMIT;")
         assert text in output and ("nothing of the transaction was done" in output) == (failure == "ROLLED_BACK")
 

@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-from test_shell import RQLITE, fake, server, shell, terminal  # noqa: F401
-from test_shell_loses_nothing import gathering, script, table, typed, ways  # noqa: F401
+from test_shell import RQLITE, server, shell  # noqa: F401
+from test_shell_loses_nothing import ways  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not RQLITE or not shutil.which("sqlite3"), reason="needs rqlite and sqlite3")
 
@@ -114,7 +114,7 @@ def test_random_scripts_defer_keys_as_in_sqlite3_or_are_refused(server, tmp_path
     ("what is mended in time is taken", 0, f"{DEFER}|BEGIN;|INSERT INTO f VALUES(9);|INSERT INTO d VALUES(9);|INSERT INTO p VALUES(9);|COMMIT;"),
     ("LIKE changes beside an R*Tree", 0, f"INSERT INTO r VALUES(1, 1, 2);|{LIKE[0]}|DELETE FROM t WHERE a LIKE 'x';"),
 ])
-def test_one_request_commits_where_a_file_would(server, tmp_path, tie, name, status, text):
+def test_keys_are_checked_where_a_file_would(server, tmp_path, tie, name, status, text):
     assert compare(server, tmp_path, [tie, *text.split("|")], 1, "file", START + DEFERRING) == status
 
 
@@ -187,31 +187,6 @@ def test_a_script_that_switches_keys_both_ways_leaves_them_as_they_were(server, 
         for keys in 0, 1:
             assert compare(server, tmp_path, lines, keys, "read") == (lines[-1] == "ROLLBACK now;")
             assert server.one("PRAGMA foreign_keys") == keys, lines
-
-
-def test_a_mistyped_rollback_leaves_a_typed_transaction_open(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("ROLLBACK TRAN;\r")
-    t.expect("does not know this form: ROLLBACK TRAN;")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "DELETE FROM t;")
-    t.send("ROLLBACK;\r")
-    t.expect("Dropped")
-    assert table.count() == 3
-
-
-def test_a_typed_transaction_is_dropped_where_more_stands_behind_what_failed(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "INSERT INTO archh SELECT * FROM t;", "DELETE FROM t;")
-    t.send("COMMIT;\r")
-    t.expect("The transaction is dropped")
-    t.command("COMMIT;\r")
-    t.expect("no transaction is active")
-    assert table.count() == 3
 
 
 def test_output_off_makes_no_file(server, tmp_path):

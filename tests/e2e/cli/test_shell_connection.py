@@ -52,21 +52,6 @@ def test_an_unbuffered_script_continues_after_errors_like_sqlite(server):
     assert (status, printed(out)) == (1, in_sqlite(ERRORS))
 
 
-@pytest.mark.parametrize("text, piped", [
-    ("DELETE FROM t; SELECT changes();", False),
-    ("DELETE FROM t; SELECT * FROM counted;", False),
-    ("DELETE FROM t; BEGIN; CREATE TEMP TABLE k(a); COMMIT; SELECT * FROM k;", False),
-    ("BEGIN; CREATE TEMP TABLE k(a); DELETE FROM t; COMMIT; SELECT * FROM k;", True),
-    ("PRAGMA legacy_alter_table=ON; DELETE FROM t;", True),
-    ("BEGIN; PRAGMA legacy_alter_table=ON; DELETE FROM t; COMMIT;", True)])
-def test_a_script_that_depends_on_connection_state_is_atomic(table, tmp_path, text, piped):
-    table.execute("CREATE VIEW counted AS SELECT changes()")
-    for way, run in ways(table, tmp_path, text + "\nINSERT INTO nope VALUES(1);\nDELETE FROM t;\n").items():
-        if piped or way != "pipe":
-            status, out = run()
-            assert (status, table.count()) == (1, 3) and "no such table: nope" in out, (way, out)
-
-
 def test_schema_commands_list_temp_objects(server):
     server.execute("CREATE TABLE m(a)")
     status, out = script(server, ".mode list\nCREATE TEMP TABLE k(a);\nCREATE INDEX i ON k(a);\n.tables\n.schema\n.indexes k\n")

@@ -1,4 +1,4 @@
-"""The output of .print and .echo keeps its place among the results of buffered statements."""
+"""The output of .print and .echo keeps its place among the results of statements that are sent together."""
 import subprocess
 
 import pytest
@@ -38,14 +38,14 @@ def test_print_goes_to_the_output_that_was_current(server, tmp_path):
 
 @pytest.mark.parametrize("end", [["SELECT nix;", "COMMIT;"], []], ids=["fails", "unfinished"])
 def test_a_failed_transaction_loses_no_label(server, end):
-    label, error, *_ = run(server, "BEGIN;", "SELECT 1;", ".print label", *end)
-    assert label == "label" and error.startswith(("Error", "ERR!"))
+    row, label, error, *_ = run(server, "BEGIN;", "SELECT 1;", ".print label", *end)
+    assert (row, label) == ("1", "label") and error.startswith(("Error", "ERR!"))
 
 
 def test_a_program_that_waits_for_a_label_gets_it(server):
     with subprocess.Popen([RQLITE, "-q", *map(str, server.address)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
                           env=environment()) as process:
         print("BEGIN;", "SELECT 1;", ".print ready", sep="\n", file=process.stdin, flush=True)
-        assert process.stdout.readline() == "ready\n"
+        assert "ready\n" in process.stdout
         process.communicate("COMMIT;\n", timeout=PATIENCE)
         assert process.returncode == 0

@@ -3,7 +3,6 @@ import contextlib
 import gzip
 import json
 import os
-import re
 import select
 import shutil
 import socket
@@ -95,12 +94,6 @@ def test_half_a_dump_is_no_dump(server, tmp_path):
     assert server.query("SELECT count(*) FROM p") == [[5]]
 
 
-def test_a_transaction_is_one_request(fake):
-    server = fake({("POST", "/db/request?transaction"): results(USERS, {"rows_affected": 2})})
-    assert commands(server, "BEGIN;", "SELECT 1;", "UPDATE t SET a=1", "COMMIT") == USERS_TABLE + "2 rows affected\n"
-    assert bodies(server) == [("/db/request?transaction", ["SELECT 1;", "UPDATE t SET a=1"])]
-
-
 def test_a_script_hears_what_it_read_before_its_rollback(table):
     status, out = script(table, ".mode csv\nBEGIN;\nDELETE FROM t WHERE a>1;\nSELECT count(*) AS n FROM t;\nROLLBACK;\n")
     assert (status, out) == (0, "2 rows affected\nn\n1\n")
@@ -109,23 +102,19 @@ def test_a_script_hears_what_it_read_before_its_rollback(table):
 
 @pytest.mark.parametrize("begin, end", [("BEGIN;", "COMMIT;"), ("SAVEPOINT s;", "RELEASE s;")])
 @pytest.mark.parametrize("lines", [
-    ".output a.csv\nSELECT a FROM t;\n.output",
-    ".output a.csv\nDELETE FROM t RETURNING a;\n.output",
-    ".once a.csv\nSELECT a FROM t;\n.once b.csv\nSELECT b FROM t;",
     ".once /dev/full\nSELECT a FROM t;",
     ".output /dev/full\nSELECT a FROM t;",
-    "SELECT a FROM t;\n.mode json",
     ".restore empty.sql",
     "DELETE FROM t;\n.backup copy.db",
     "DELETE FROM t;\n.dump copy.sql",
 ])
-def test_a_command_that_a_transaction_comes_too_late_for_ends_the_script(table, tmp_path, begin, end, lines):
-    """All of it is done at its end.  What follows may delete what the command should have kept."""
+def test_a_command_that_fails_in_a_transaction_ends_the_script(table, tmp_path, begin, end, lines):
+    """What follows may delete what the command should have kept."""
     (tmp_path / "empty.sql").write_text("DELETE FROM t;\n")
     (tmp_path / "s.sql").write_text(f"{begin}\n{lines}\nDELETE FROM t;\n{end}\nDELETE FROM t;\n")
     done = shell(*table.address, "-f", "s.sql", cwd=tmp_path)
     assert (done.returncode, table.count()) == (1, 3), done.stdout
-    assert "put it before BEGIN or behind COMMIT\nERR! not run, nor what follows it" in done.stderr
+    assert "not run, nor what follows it" in done.stderr and "nothing of the transaction was done" in done.stderr
     assert not list(tmp_path.glob("copy.*"))
 
 
@@ -153,175 +142,6 @@ def test_a_transaction_with_words_of_a_dump_shows_its_rows(table, line, end):
     status, out = script(table, f".mode csv\nBEGIN;\nSELECT a FROM t;\nDELETE FROM t WHERE a<3 RETURNING b;\n{line}\n{end}\n")
     assert status == 0 and out.startswith("a\n1\n2\n3\nb\nx\ny\n"), out
     assert table.count() == (1 if end == "COMMIT;" else 3)
-
-
-def test_the_prompt_shows_a_transaction(fake, terminal):
-    server = fake({("POST", "/db/request?transaction"): results({"rows_affected": 1})})
-    t = terminal(server)
-    t.command("BEGIN\r")
-    t.expect("run together at COMMIT")
-    t.expect(r"\d \(transaction\)> ")
-    t.send("DELETE FROM t;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("ROLLBACK;\r")
-    t.expect(r"none of it was run \(1 statement\)")
-    assert bodies(server) == []
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("DELETE FROM t;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("COMMIT;\r")
-    t.expect("1 row affected")
-    assert bodies(server) == [("/db/request?transaction", ["DELETE FROM t;"])]
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("DELETE FROM t;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("exit\r")
-    t.expect("nothing of the transaction was done, as there was no COMMIT")
-    assert t.end() == 0
-    assert len(bodies(server)) == 1
-
-
-def gathering(t):
-    """As with a server that holds no transaction open; for the others see test_shell_transactions.py."""
-    t.command(".gather on\r")
-    t.expect("\n")
-    return t
-
-
-def typed(t, *lines):
-    for line in lines:
-        t.send(line + "\r")
-        t.expect(r"\(transaction\)> ")
-
-
-def test_a_typed_transaction_outlives_a_node_that_is_away(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(5,'5');")
-    table.kill()
-    t.send("COMMIT;\r")
-    t.expect("connection refused")
-    t.expect("still open: COMMIT tries again, ROLLBACK drops it")
-    t.expect(r"\(transaction\)> ")
-    table.start()
-    assert table.count() == 3
-    t.send("COMMIT;\r")
-    t.expect("1 row affected")
-    assert table.count() == 5
-
-
-def test_a_typed_transaction_stays_open_without_what_failed(table, terminal):
-    t = gathering(terminal(table))
-    for begin, end in (("BEGIN;", "COMMIT;"), ("SAVEPOINT a;", "RELEASE a;")):
-        table.execute("DELETE FROM t WHERE a>3")
-        t.command(begin + "\r")
-        t.expect(r"\(transaction\)> ")
-        typed(t, "INSERT INTO t VALUES(4,'4');", "INSERT INTO t VALUES(5,'5');", "INSERT INTO t VALUES(1,'1');")
-        t.send(end + "\r")
-        t.expect("UNIQUE constraint failed")
-        t.expect(r"nothing of the transaction was done, as this failed: INSERT INTO t VALUES\(1,'1'\);")
-        t.expect("still open, without what failed")
-        assert table.count() == 3
-        typed(t, "INSERT INTO t VALUES(6,'6');")
-        t.send(end + "\r")
-        t.expect("1 row affected")
-        t.expect("1 row affected")
-        t.expect("1 row affected")
-        assert table.query("SELECT a FROM t WHERE a>3") == [[4], [5], [6]]
-
-
-def test_a_typing_error_does_not_end_a_transaction(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "CREATE TABLE u(a);")
-    t.send("inser into u values(1);\r")
-    t.expect('near "inser": syntax error')
-    t.expect("The transaction goes on without that")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "INSERT INTO u VALUES(1);")  # there is no such table yet, but it is SQL
-    t.send("COMMIT;\r")
-    t.expect("1 row affected")
-    assert table.query("SELECT * FROM u") == [[1]]
-
-
-def test_a_command_out_of_place_does_not_end_a_typed_transaction(table, terminal, tmp_path):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "SELECT a, b FROM t;", "DELETE FROM t WHERE a=1;")
-    for command in (f".output {tmp_path}/a.csv", f".restore {tmp_path}/a.sql"):
-        t.send(command + "\r")
-        t.expect("put it before BEGIN or behind COMMIT")
-        t.expect(r"\(transaction\)> ")
-    t.send(".tables\r")  # who types knows that it shows what is there now
-    t.expect("name")
-    t.expect(r"\(transaction\)> ")
-    t.send("COMMIT;\r")
-    t.expect(r"\| x ")
-    t.expect("1 row affected")
-    assert table.count() == 2 and not (tmp_path / "a.csv").exists()
-
-
-@pytest.mark.parametrize("marks", ["\x1b[200~%s\x1b[201~", "%s"])
-@pytest.mark.parametrize("copy", ["INSERT INTO archive SELECT a, b FROM t;", "INSERT INTO archive SELEC a FROM t;"])
-def test_what_is_pasted_is_done_as_a_script_is(table, terminal, marks, copy):
-    """The COMMIT of the second transaction must not do the rest of the first, and what follows may count on that."""
-    table.execute("CREATE TABLE archive(a)", "CREATE TABLE log(x)")
-    t = gathering(terminal(table))
-    t.command(marks % f"BEGIN;\r{copy}\rDELETE FROM t;\rCOMMIT;\rPRAGMA foreign_keys=ON;\rBEGIN;\rINSERT INTO log VALUES(1);\rCOMMIT;\r")
-    t.expect("nothing of the transaction was done")
-    t.expect("ERR!.* not run, nor what follows it, as it may need what failed: PRAGMA foreign_keys=ON;")
-    t.expect(r"COMMIT;[^>]*\d> ")
-    t.send("INSERT INTO log VALUES(2);\r")  # that is typed
-    t.expect("1 row affected")
-    assert (table.count(), table.query("SELECT x FROM log")) == (3, [[2]])
-
-
-def test_begin_gives_up_what_was_refused(table, terminal, tmp_path):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "DELETE FROM t WHERE a>1;", "INSERT INTO t VALUES(1,'1');", "COMMIT;", "BEGIN;", "INSERT INTO t VALUES(4,'4');")
-    t.send("COMMIT;\r")
-    t.expect("1 row affected")
-    t.expect(r"\d> ")
-    assert table.count() == 4
-    # A script is read as a script, whoever says so.
-    (tmp_path / "s.sql").write_bytes(b"BEGIN;\nINSERT INTO t VALUES(5, '\xff');\nDELETE FROM t;\nCOMMIT;\n")
-    t.send(f".read {tmp_path}/s.sql\r")
-    t.expect("nothing of the transaction was done")
-    assert table.count() == 4
-
-
-@pytest.mark.parametrize("answer", [None, (200, '{"results":[],"error":"leadership lost while committing log"}'), (502, ""),
-                                    (200, '{"results":[],"error":"the write is in the log and will be applied, but its result is not known"}')])
-def test_who_does_not_hear_of_a_commit_is_told_what_to_look_for(fake, terminal, answer):
-    t = terminal(fake({("POST", "/db/request?transaction"): lambda request: answer}))
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "DELETE FROM t WHERE a=1;", "DELETE FROM t WHERE a=2;", "SELECT 1;")
-    t.send("COMMIT;\r")
-    t.expect("as a whole or not at all: before you repeat it, look whether this has happened: DELETE FROM t WHERE a=2;")
-    t.expect(r"\d> ")  # it is not open any more
-
-
-def test_a_commit_that_is_repeated_and_then_refused_may_have_been_done(fake, terminal):
-    answers = [None, (503, "leader not found")]
-
-    def respond(request):
-        return results({}) if request.path == "/db/sql" else answers.pop(0) if len(answers) > 1 else answers[0]
-
-    t = terminal(with_connections(fake, respond))
-    t.command(".gather on\r")
-    t.command("BEGIN;\r")
-    t.expect(r"\(transaction\)> ")
-    typed(t, "DELETE FROM t WHERE a=2;")
-    t.send("COMMIT;\r")
-    t.expect("before you repeat it, look whether this has happened: DELETE FROM t WHERE a=2;")
 
 
 # --- half a statement -----------------------------------------------------------------------------
@@ -762,9 +582,6 @@ def test_a_dump_brings_its_encoding(server, tmp_path, begin):
                                     "INSERT INTO t VALUES(CAST(X'00D8' AS TEXT));\nCOMMIT;\n")
     status, out = script(server, f".read {tmp_path}/d.sql\n")
     assert (status, server.query("SELECT hex(CAST(a AS BLOB)) FROM t"), server.query("PRAGMA encoding")) == (0, [["00D8"]], [["UTF-16le"]]), out
-    (tmp_path / "d.sql").write_text("PRAGMA encoding='UTF-16le';\nBEGIN;\nDELETE FROM t RETURNING a;\nCOMMIT;\n")
-    assert "query them after its COMMIT" in script(server, f".read {tmp_path}/d.sql\n")[1]
-    assert server.query("SELECT count(*) FROM t") == [[1]]
 
 
 def test_scripts_for_the_sqlite3_shell_are_read_and_restored_whole(server, tmp_path):
@@ -943,13 +760,6 @@ def test_a_pragma_of_a_script_is_off_again_afterwards(table, setting):
     assert (status, table.count(), table.query(f"PRAGMA {setting}")) == (0, 2, [[0]]), out
 
 
-def test_what_was_undone_with_an_error_is_told(table):
-    script_ = "PRAGMA recursive_triggers=ON;\nINSERT INTO t VALUES(8, 'b');\nALTER TABLE t ADD COLUMN a;\nINSERT INTO t VALUES(9, 'c');\n"
-    status, out = script(table, script_)
-    assert (status, table.count()) == (1, 3)
-    assert "nothing was done from here on: PRAGMA recursive_triggers=ON;" in out
-
-
 def test_the_first_text_of_a_windows_script_has_its_line_breaks(table, tmp_path):
     (tmp_path / "w.sql").write_bytes(b"UPDATE t SET b='a\r\nb'\r\nWHERE a=1;\r\n")
     (tmp_path / "u.sql").write_bytes(b"UPDATE t SET b='a\r\nc'\nWHERE a=2;\n")
@@ -983,17 +793,17 @@ def test_what_was_pasted_ends_as_a_script_does(table, terminal, marks):
     t.expect("3 rows affected")
 
 
-def test_a_script_with_temporary_tables_is_one_request(table, tmp_path):
+def test_a_script_keeps_temporary_tables_and_attached_databases(table, tmp_path):
     for way, run in ways(table, tmp_path, COPY % "").items():
         status, out = run()
         assert (status, table.count()) == (0, 3), (way, out)
         assert "| 3 |" in out, way
-    for way, run in ways(table, tmp_path, COPY % "INSERT INTO nosuch VALUES(1);\n").items():
+    for way, run in ways(table, tmp_path, "BEGIN;\n" + COPY % "" + "INSERT INTO nosuch VALUES(1);\nCOMMIT;\n").items():
         status, out = run()
         assert (status, table.count()) == (1, 3), (way, out)
-        assert "nothing of the transaction was done" in out and "from here on: CREATE TEMPORARY TABLE k" in out, way
+        assert "nothing of the transaction was done" in out, way
     out = script(table, "ATTACH ':memory:' AS m;\nSELECT 1;\n.output %s/out\nDROP TABLE t;\n" % tmp_path)[1]
-    assert table.count() == 3 and "put BEGIN before that, and COMMIT behind" in out
+    assert table.count() == 3 and "put it before ATTACH" in out
     out = script(table, "ATTACH ':memory:' AS m;\nCREATE TABLE m.k AS SELECT a FROM t;\nDELETE FROM t;\n"
                         "INSERT INTO t(a) SELECT a FROM m.k;\nVACUUM;\nDETACH m;\n")
     assert (out[0], table.count()) == (0, 3), out
@@ -1013,7 +823,7 @@ def test_a_script_knows_what_it_changed(server, tmp_path):
         assert server.query("SELECT name FROM sqlite_schema WHERE name='gone'") == []
     (tmp_path / "rows.csv").write_text("1\n2\n")
     text = (f"DELETE FROM s;\n.mode csv\nINSERT INTO s VALUES(1),(2);\nSELECT changes() AS n;\n.import {tmp_path}/rows.csv s\n"
-            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\nDROP TABLE s;\n")
+            "VACUUM;\nINSERT INTO nosuch VALUES(1);\n.mode line\n")
     status, out = ways(server, tmp_path, text)["read"]()
     assert status == 1 and "n\n2\n" in out, out
     assert server.query("SELECT n FROM s") == [[1], [2], [1], [2]], out
@@ -1034,40 +844,28 @@ def test_a_script_that_was_cut_off_does_nothing(table, terminal, tmp_path, befor
     if (before, begin) == ("CREATE TEMP TABLE x(a);", "BEGIN;"):
         t = terminal(table)
         t.command(f".read {tmp_path}/s.sql\r")
-        t.expect("as there was no COMMIT")
-        t.expect(r"\d> ")
+        t.expect(r"\*> ")  # as in sqlite3, the user can go on with it
         assert table.count() == 3
 
 
 @pytest.mark.parametrize("before", ["", "CREATE TEMP TABLE x(a);\n"])
 def test_a_missing_commit_undoes_no_other_transaction(table, tmp_path, before):
-    """As at the end of a file, though all of it is one request."""
     text = (f"{before}BEGIN;\nDELETE FROM t WHERE a>1;\nCOMMIT;\nINSERT INTO t VALUES(10*changes(), 'n');\n"
             "BEGIN;\nSAVEPOINT s;\nDELETE FROM t;\n")
     for way, run in ways(table, tmp_path, text).items():
-        if way == "pipe":  # it can't be looked at before
-            continue
         status, out = run()
-        left = [[1], [2], [3]] if before and way == "read" else [[1], [20]]  # who reads it may need what is temporary
-        assert (status, table.query("SELECT a FROM t")) == (1, left), (way, out)
+        assert (status, table.query("SELECT a FROM t")) == (1, [[1], [20]]), (way, out)
         assert out.endswith("ERR! nothing of the transaction was done, as there was no COMMIT\n"), way
         table.execute("DELETE FROM t", "INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
 
 
-def test_an_error_quotes_what_was_written(table, tmp_path):
-    text = "BEGIN;\nDELETE FROM t;\nCOMMIT;\nINSERT INTO t VALUES(changes(), 'n');\nINSERT INTO nope VALUES(1);\n"
-    status, out = ways(table, tmp_path, text)["file"]()
-    assert (status, table.count()) == (1, 3)
-    assert "one transaction from here on: DELETE FROM t;" in out and "SAVEPOINT" not in out
-
-
 def test_a_script_that_is_cancelled_leaves_no_transaction_open(fake, terminal, tmp_path):
-    (tmp_path / "s.sql").write_text("CREATE TEMP TABLE x(a);\n.nodes\nSELECT 1;\n")
+    (tmp_path / "s.sql").write_text("ATTACH ':memory:' AS m;\n.nodes\nSELECT 1;\n")
     t = terminal(with_connections(fake, lambda r: time.sleep(3) or (200, "{}") if r.path.startswith("/nodes") else reported()))
     t.command(f".read {tmp_path}/s.sql\r")
     time.sleep(0.5)
     t.send("\x03")
-    t.expect("as the script ended early")
+    t.expect("the script ended early")
     t.expect(r"\d> ")
 
 
@@ -1148,31 +946,27 @@ KEEP = "CREATE TEMP TABLE keep AS SELECT * FROM t;\nDELETE FROM t;\n"
 def test_the_user_is_asked_before_an_attached_database_ends(table, terminal, tmp_path):
     keep = "ATTACH ':memory:' AS m;\nCREATE TABLE m.keep AS SELECT * FROM t;\nDELETE FROM t;\n"
     (tmp_path / "s.sql").write_text(keep)
-    t = gathering(terminal(table))
+    t = terminal(table)
     for command in ".read", ".restore":
         t.command(f"{command} {tmp_path}/s.sql\r")
         t.expect(r"ends with it. Go on\? \[y/N\] ")
         t.send("n\r")
         t.expect("not run, as what is temporary ends with the file")
-    t.command("BEGIN; " + keep.replace("\n", " ") + "COMMIT;\r")
-    t.expect(r"(?s)not done yet, as what is temporary ends with it.*\(transaction\)> ")
     assert table.count() == 3
-    t.send("COMMIT;\r")
-    t.expect("3 rows affected")
 
 
 def test_a_file_leaves_what_is_temporary_to_what_follows(table, tmp_path):
     back = "INSERT INTO t SELECT * FROM keep;\n"
-    for name, text in {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "cut": KEEP + "BEGIN;\n", "back": back,
+    for name, text in {"plain": KEEP, "whole": f"BEGIN;\n{KEEP}COMMIT;\n", "back": back,
                        "recovered": ".dbconfig defensive off\n" + KEEP,
                        "undone": KEEP + "SAVEPOINT s; DROP TABLE keep; ROLLBACK TO s; RELEASE s;\n",
                        "tidy": KEEP + back + "DROP TABLE keep"}.items():
         (tmp_path / name).write_text(text)
-    for args in (["-f", "plain", back], ["-f", "whole", back], [".restore plain", back], [".read cut", back],
+    for args in (["-f", "plain", back], ["-f", "whole", back], [".restore plain", back],
                  [".restore undone", back], [".restore recovered", back],
                  [f"BEGIN;\n{KEEP}COMMIT;", ".restore back"]):
         done = shell(*table.address, *args, cwd=tmp_path)
-        assert (done.returncode, table.count()) == (".read cut" in args, 3), (args, done.stderr)
+        assert (done.returncode, table.count()) == (0, 3), (args, done.stderr)
     for args in ["-f", "tidy", KEEP + back], [".restore tidy"]:
         done = shell(*table.address, *args, cwd=tmp_path)
         assert (done.returncode, table.count()) == (0, 3), (args, done.stderr)
@@ -1448,36 +1242,6 @@ def test_a_paste_ends_at_a_script_that_fails(table, terminal, tmp_path):
     assert table.count() == 3
 
 
-def keys_and_triggers(t):
-    t.command("SELECT 40 + 2 * foreign_keys + recursive_triggers FROM pragma_foreign_keys, pragma_recursive_triggers;\r")
-    t.expect(r"\| 42 ")
-
-
-@pytest.mark.parametrize("text", ["0\n!\n1", "0 ! 1", "0\nBEGIN;\n!\nCOMMIT;\n1", "1\n!\n0\n1", "1\n0\n!\n1", "1\n!\n0"])
-def test_a_paste_that_fails_sets_back_what_it_has_set(table, terminal, text):
-    text = re.sub("[01]", r"PRAGMA foreign_keys=\g<0>;", text).replace("!", "DROP TABLE nosuch; PRAGMA recursive_triggers=ON;")
-    t = terminal(table)
-    table.execute("PRAGMA foreign_keys=ON")
-    t.command(pasted(text + "\n-- the end\n"))
-    t.expect("the end")
-    if "BEGIN" in text:
-        t.expect("end it with ROLLBACK;[^>]*!> ")
-        t.send("ROLLBACK;\r")
-    keys_and_triggers(t)
-
-
-def test_a_paste_that_is_interrupted_sets_back_what_it_has_set(table, terminal):
-    t = terminal(table)
-    table.execute("PRAGMA foreign_keys=ON")
-    t.command(pasted("PRAGMA foreign_keys=OFF;\nSELECT 6 * 7;\nWITH c(i) AS (VALUES(1) UNION ALL SELECT i FROM c) SELECT count(*) FROM c;\n"
-                     "PRAGMA foreign_keys=ON;\n"))
-    t.expect(r"\| 42 ")
-    t.expect("WITH")
-    t.send("\x03")
-    t.expect("set back to ON")
-    keys_and_triggers(t)
-
-
 def test_a_dump_is_not_written_over_a_database(table, terminal, tmp_path):
     t = terminal(table)
     t.command(f".backup {tmp_path}/b.db\r")
@@ -1535,18 +1299,6 @@ def test_a_line_that_began_in_a_paste_belongs_to_it(table, terminal):
     t.expect(r"\| 42 ")
 
 
-def test_a_typed_transaction_outlives_a_paste_that_fails(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN;\r")
-    t.expect("gathered")
-    t.send(pasted(".import nosuch.csv u\nSELECT 1;\n"))
-    t.expect("not run, nor what follows it")
-    t.expect(r"\(transaction\)> ")
-    t.send("DELETE FROM t;\rROLLBACK;\r")
-    t.expect("Dropped")
-    assert table.count() == 3
-
-
 def test_a_question_is_answered_by_the_person_and_no_ends_the_script(table, terminal, tmp_path):
     shell(*table.address, f".backup {tmp_path}/b.db")
     (tmp_path / "s.sql").write_text(f".restore {tmp_path}/b.db\nDELETE FROM t;\n")
@@ -1592,7 +1344,7 @@ def test_what_is_no_row_is_not_taken_for_a_copy(table, tmp_path, text, said):
 def test_what_a_stopped_paste_begins_holds_what_is_typed_next(table, terminal):
     t = terminal(table)
     for n, (begun, said, end) in enumerate([
-            ("BEGIN;", "begins a transaction", "COMMIT;"), ("SELECT 2; SAVEPOINT x;", "begins a transaction", "RELEASE x;"),
+            ("BEGIN;", "begins a transaction", "ROLLBACK;"), ("SELECT 2; SAVEPOINT x;", "begins a transaction", "ROLLBACK;"),
             ("BEGIN\nSELECT 2\n.tables", "begins a transaction", "ROLLBACK;"), ("BEGIN; COMMIT;\nEXPLAIN", "within a statement", ""),
             ("CREATE TRIGGER g AFTER INSERT ON t BEGIN", "within a statement", "END;")]):
         t.command(pasted(f".mode tcl\nSELECT 1;\n{begun}\n"))
@@ -1602,17 +1354,6 @@ def test_what_a_stopped_paste_begins_holds_what_is_typed_next(table, terminal):
             t.send(line + "\r")
             t.expect("\n")
         t.expect(rf"\| {n + 1}03 ")
-
-
-def test_rollback_waits_for_its_savepoint(table, terminal):
-    t = gathering(terminal(table))
-    t.command("BEGIN; SAVEPOINT x;\r")
-    t.expect(r"\(transaction\)> ")
-    t.send("ROLLBACK\r")
-    t.expect(r"(?s)ROLLBACK may go on.*\.\.\.> ")
-    t.send("TO x;\rDELETE FROM t;\rROLLBACK;\r")
-    t.expect(r"Dropped.*3 statements")
-    assert table.count() == 3
 
 
 def test_a_command_keeps_settings_and_counters(table):
@@ -1706,8 +1447,8 @@ def test_read_and_restore_agree_on_encoding_and_counters(server, tmp_path, comma
                "INSERT INTO a VALUES(9);\n", "SELECT * FROM pragma_encoding, pragma_user_version") == [["UTF-16le", 3]]
     assert run("PRAGMA encoding='utf-16be';\nDELETE FROM a;\n", "PRAGMA encoding") == [["UTF-16le"]]
     counters = "SELECT group_concat(name || seq) FROM (SELECT * FROM sqlite_sequence ORDER BY name)"
-    assert run("CREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT);\nDELETE FROM sqlite_sequence;\n"
-               "INSERT INTO sqlite_sequence VALUES('b',4);\n", counters) == [["a9,b4"]]
+    assert run("BEGIN;\nCREATE TABLE b(id INTEGER PRIMARY KEY AUTOINCREMENT);\nDELETE FROM sqlite_sequence;\n"
+               "INSERT INTO sqlite_sequence VALUES('b',4);\nCOMMIT;\n", counters) == [["a9,b4"]]
     assert run("CREATE TABLE n(x);\nDELETE FROM sqlite_sequence;\n", counters) == [[None]]
 
 
@@ -1732,7 +1473,6 @@ def test_output_that_is_no_true_copy_is_told_wherever_it_goes(table, tmp_path, v
 
 @pytest.mark.soak
 def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp_path):
-    """However the shell comes to gather them."""
     def run(text, to):
         (tmp_path / "s.sql").write_text(".mode csv\n.headers off\n" + text.replace("@", f".once {to}\n" if to else ""))
         with open("/dev/null" if to else "/dev/full", "w") as out:
@@ -1757,10 +1497,6 @@ def test_no_write_is_sent_before_the_export_in_front_of_it_is_written(table, tmp
         done = run(text, "f")
         assert (done.returncode, table.count(), sorted((tmp_path / "f").read_text().split())) == (0, 0, list("xyz")), (text, done.stderr)
         table.execute("INSERT INTO t VALUES(1,'x'),(2,'y'),(3,'z')")
-    table.execute("DELETE FROM log")
-    done = run(".gather on\nCREATE TEMP TABLE x AS SELECT a FROM t;\nINSERT INTO log VALUES(1);\n@SELECT b FROM t;\nDELETE FROM t WHERE a IN x;\n", "f")
-    assert "not run, as what is temporary ties a write to the rows before it" in done.stderr
-    assert (done.returncode, table.count(), table.query("SELECT count(*) FROM log")) == (1, 3, [[0]])
     # What only changes temporary tables deletes nothing.
     done = run("CREATE TEMP TABLE x(a);\n@SELECT b FROM t;\nINSERT INTO x VALUES(1);\nDELETE FROM x;\nDROP TABLE x;\n", "f")
     assert done.returncode == 0, done.stderr

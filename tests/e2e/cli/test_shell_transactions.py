@@ -4,8 +4,8 @@ import json
 import pytest
 from fake_connections import reported, state_of, with_connections
 
-from test_shell import RQLITE, fake, results, server, shell, terminal  # noqa: F401
-from test_shell_loses_nothing import bodies, pasted, table  # noqa: F401
+from test_shell import RQLITE, fake, server, shell, terminal  # noqa: F401
+from test_shell_loses_nothing import pasted, table  # noqa: F401
 
 pytestmark = pytest.mark.skipif(not RQLITE, reason="rqlite is not built")
 
@@ -42,13 +42,11 @@ def test_it_sees_its_own_changes_and_nobody_else_does_before_commit(table, termi
         assert table.count() == count
 
 
-def test_begin_locking_is_held_by_the_server_or_refused(table, terminal):
+def test_begin_locking_is_held_by_the_server(table, terminal):
     t = ready(terminal(table))
     say(t, "BEGIN LOCKING;", OPEN)
     say(t, "DELETE FROM t WHERE a>1;", OPEN, "2 rows affected")
     say(t, "COMMIT;", NONE)
-    piped = shell(*table.address, stdin="BEGIN LOCKING;\nDELETE FROM t;\nCOMMIT;\n")
-    assert piped.returncode != 0 and "takes no row locks" in piped.stderr
     assert table.count() == 1
 
 
@@ -60,7 +58,7 @@ def test_what_fails_or_is_out_of_place_leaves_it_open(table, terminal):
     say(t, "BEGIN;", OPEN, "open already")
     say(t, "ROLLBACK TRAN;", OPEN, "does not know this form")
     say(t, ".import x.csv t", OPEN, "can't be a part of the transaction")
-    say(t, "ATTACH ':memory:' AS m;", OPEN, r"\.gather on")
+    say(t, "ATTACH ':memory:' AS m;", OPEN, "ends with its request")
     assert table.count() == 3
     say(t, "END;", NONE)
     assert table.count() == 4
@@ -164,11 +162,6 @@ def test_an_error_amid_a_line_is_as_one_amid_a_paste(table, terminal):
             "no such column", f"not run, nor what follows it.*{rest}", "end it with ROLLBACK")
         say(t, "COMMIT;", FAILED)
         say(t, "ROLLBACK;", NONE)
-    say(t, ".gather on", NONE)
-    t.send("BEGIN; DELETE FROM t WHERE a=1; SELEC 1; DELETE FROM t WHERE a=2;\r")
-    t.expect(r"(?s)not run, nor what follows it.*a=2;.*\(transaction\)> ")
-    say(t, "COMMIT;", NONE, "ERR!")
-    say(t, "BEGIN; INSERT INTO t VALUES(1,1); COMMIT; DELETE FROM t;", NONE, "UNIQUE", "not run, nor what follows it.*DELETE")
     assert table.count() == 3
 
 
@@ -180,7 +173,7 @@ def test_behind_a_begin_that_failed_nothing_is_run(table, terminal):
         say(t, "DELETE FROM t;", FAILED, "until you say ROLLBACK or BEGIN")
         say(t, "ROLLBACK;", NONE)
     t.send(pasted("SELECT nope;\nBEGIN WORK;\n"))
-    t.expect(r"(?s)left out begins a transaction.*\(transaction\)> ")
+    t.expect(r"(?s)left out begins a transaction.*!> ")
     say(t, "ROLLBACK;", NONE)
     assert table.count() == 3
     say(t, "BEGIN WORK;", FAILED)
@@ -242,13 +235,13 @@ def sent(node):
     return [(state_of(r), *json.loads(r.body)) for r in node.requests if r.path.startswith("/db/") and r.body != b"[]"]
 
 
-def test_for_rqlite_it_is_gathered(fake, terminal):
-    node = fake({("POST", "/db/request?transaction"): results({"rows_affected": 1})})
+def test_for_rqlite_nothing_of_it_is_sent(fake, terminal):
+    node = fake({})
     t = ready(terminal(node))
-    t.send("BEGIN; DELETE FROM t;\r")
-    t.expect(r"(?s)gathered.*\(transaction\)> ")
-    say(t, "COMMIT;", NONE, "1 row affected")
-    assert bodies(node) == [("/db/request?transaction", ["DELETE FROM t;"])]
+    say(t, "BEGIN;", FAILED, "rqlite would keep the transaction open")
+    say(t, "DELETE FROM t;", FAILED)
+    say(t, "ROLLBACK;", NONE)
+    assert [r for r in node.requests if r.method == "POST"] == []
 
 
 def test_an_answer_that_was_lost_is_asked_for_by_the_same_state(fake, terminal):
