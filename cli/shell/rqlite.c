@@ -21,6 +21,7 @@
 #include "cli/shell/options.h"
 #include "cli/shell/session.h"
 #include "cli/terminal/streams.h"
+#include "cli/text/json_pool.h"
 #include "version.h"
 
 static void rqlite_print_man(void)
@@ -229,6 +230,7 @@ static int rqlite_main(int argc, char **argv)
     }
     if (rqlite_print_and_done(&o)) return rqlite_output_is_cut();
 
+    json_pool_install();
     rqlite_set_locale();
     signal(SIGPIPE, SIG_IGN);
     e = streams_open(o.file, &why);

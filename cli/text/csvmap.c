@@ -69,18 +69,22 @@ void csvmap_fini(struct csvmap *map)
     free(map->columns);
 }
 
+static bool csvmap_is_ignored(char c)
+{
+    return c == ' ' || c == '\t' || c == '_' || c == '-';
+}
+
 static bool csvmap_is_similar(const char *column, const char *name, size_t len)
 {
-    static const char IGNORED[] = " \t_-";
-
     for (size_t i = 0; i < len; i++) {
-        if (strchr(IGNORED, name[i])) continue;
-        column += strspn(column, IGNORED);
+        if (!name[i] || csvmap_is_ignored(name[i])) continue;
+        while (csvmap_is_ignored(*column)) column++;
         if (tolower((unsigned char)*column) != tolower((unsigned char)name[i]))
             return false;
         column++;
     }
-    return column[strspn(column, IGNORED)] == '\0';
+    while (csvmap_is_ignored(*column)) column++;
+    return *column == '\0';
 }
 
 size_t csvmap_find(const struct csvmap *map, const char *name, size_t len)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "cli/text/csvtotal.h"
 
-#include <ctype.h>
 #include <math.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -20,12 +20,45 @@ void csvtotal_fini(struct csvtotal *total)
 }
 
 /* A spreadsheet adds values before it rounds them to cents. */
-static bool csvtotal_is_near(double value, double sum, bool has_fraction)
+static bool csvtotal_is_near(double value, double sum, const char *number)
 {
     double error = fabs(value - sum);
 
     return error <= fabs(sum) * 1e-12 ||
-           (has_fraction && error <= 0.011 && error <= fabs(sum) / 50);
+           (error <= 0.011 && error <= fabs(sum) / 50 && strchr(number, '.'));
+}
+
+static bool csvtotal_is_letter(char c)
+{
+    return (uint8_t)((c | 0x20) - 'a') < 26 || c & 0x80;
+}
+
+/* strtod() is slow, and sums need not be exact in their last digit. */
+static double csvtotal_value(const char *number)
+{
+    const char *at = number + (*number == '-');
+    double digits = 0, scale = 1;
+
+    for (bool in_fraction = false; *at; at++) {
+        if (*at == '.') {
+            in_fraction = true;
+        } else if (*at >= '0' && *at <= '9') {
+            digits = digits * 10 + (*at - '0');
+            if (in_fraction) scale *= 10;
+        } else {
+            return strtod(number, NULL);
+        }
+    }
+    return (*number == '-' ? -digits : digits) / scale;
+}
+
+/* Rules out most words at once. It must pass each of the labels below. */
+static bool csvtotal_may_be_label(const char *word, size_t len)
+{
+    const int first = *word | 0x20;
+
+    if (len == 3) return first == 's';
+    return len >= 5 && len <= 8 && (first == 't' || first == 's' || first == 'g');
 }
 
 /* By whole words: Sumit and Summer are no labels. */
@@ -36,8 +69,9 @@ static bool csvtotal_is_label(const char *text)
                                          "summe",  "somme",  "gesamt"};
 
     for (size_t len; *text; text += len ? len : 1) {
-        for (len = 0; isalpha((unsigned char)text[len]) || text[len] & 0x80;) len++;
-        for (size_t i = 0; len >= 3 && i < sizeof LABELS / sizeof *LABELS; i++)
+        for (len = 0; csvtotal_is_letter(text[len]);) len++;
+        if (!csvtotal_may_be_label(text, len)) continue;
+        for (size_t i = 0; i < sizeof LABELS / sizeof *LABELS; i++)
             if (strlen(LABELS[i]) == len && strncasecmp(LABELS[i], text, len) == 0)
                 return true;
     }
@@ -52,16 +86,16 @@ void csvtotal_add(struct csvtotal *total, size_t index, const char *text,
     if (index >= total->n_columns) return;
     struct csvtotal_column *column = &total->columns[index];
 
-    column->value = number ? strtod(number, NULL) : 0;
+    column->value = number ? csvtotal_value(number) : 0;
     if (index == 0) row->has_no_key = !*text;
     if (!number) {
         row->has_text = true;
         row->is_labelled = row->is_labelled || csvtotal_is_label(text);
-    } else if (!csvtotal_is_near(column->value, column->sum, strchr(number, '.'))) {
+    } else if (!csvtotal_is_near(column->value, column->sum, number)) {
         row->has_other_number = true;
     } else if (column->addends >= 2) {
         bool is_counting = column->addends == 2 &&
-                           csvtotal_is_near(column->value, 1.5 * column->last, false);
+                           csvtotal_is_near(column->value, 1.5 * column->last, "");
 
         row->sums++;
         row->has_other_number |= is_counting && index == 0; /* an ID */

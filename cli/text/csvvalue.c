@@ -27,7 +27,7 @@ static size_t csvvalue_count_digits(const char *at, const char *end)
 {
     size_t n = 0;
 
-    while (at + n < end && isdigit((unsigned char)at[n])) n++;
+    while (at + n < end && at[n] >= '0' && at[n] <= '9') n++;
     return n;
 }
 
@@ -84,10 +84,33 @@ static bool csvvalue_parse(const char *at, size_t len, char decimal,
     return digits > 0 && at == end;
 }
 
+/* Digits with an optional minus, and an optional point that cannot separate thousands. Most
+ * numbers look so, and need no second reading. */
+static bool csvvalue_is_plain(const char *at, size_t len, bool *has_point)
+{
+    const char *end = at + len;
+
+    if (len == 0 || len >= CSVVALUE_NUMBER_MAX) return false;
+    at += *at == '-';
+    const size_t whole = csvvalue_count_digits(at, end);
+
+    *has_point = at + whole < end;
+    if (whole == 0 || !*has_point) return whole > 0;
+    const size_t fraction = csvvalue_count_digits(at + whole + 1, end);
+
+    return at[whole] == '.' && at + whole + 1 + fraction == end &&
+           (fraction != 3 || whole > 3 || *at == '0');
+}
+
 void csvvalue_note(struct csvvalue_notation *notation, const char *text, size_t len)
 {
     char number[CSVVALUE_NUMBER_MAX];
+    bool has_point;
 
+    if (csvvalue_is_plain(text, len, &has_point)) {
+        notation->has_point |= has_point;
+        return;
+    }
     len = csvvalue_trim(&text, len);
     bool with_point = csvvalue_parse(text, len, '.', number);
     bool with_comma = csvvalue_parse(text, len, ',', number);
@@ -109,13 +132,41 @@ static char csvvalue_choose(const struct csvvalue_notation *notation, bool is_in
     return mark == (notation->separator == ';' ? ',' : '.') ? mark : '\0';
 }
 
+static enum csvvalue_kind csvvalue_read_word(const char *text, size_t len,
+                                             char out[CSVVALUE_NUMBER_MAX])
+{
+    const int first = len > 0 ? *text | 0x20 : 0x20; /* in either case */
+
+    if (len > strlen("-Infinity")) return CSVVALUE_TEXT;
+    for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++) {
+        for (size_t w = 0; w < sizeof WORDS->words / sizeof *WORDS->words; w++) {
+            const char *word = WORDS[i].words[w];
+
+            if (!word || (*word | 0x20) != first || strlen(word) != len ||
+                strncasecmp(word, text, len) != 0)
+                continue;
+            if (!WORDS[i].number) return CSVVALUE_MISSING;
+            strcpy(out, WORDS[i].number);
+            return CSVVALUE_WORD;
+        }
+    }
+    return CSVVALUE_TEXT;
+}
+
 enum csvvalue_kind csvvalue_read(const struct csvvalue_notation *notation,
                                  bool is_integer, const char *text, size_t len,
                                  char out[CSVVALUE_NUMBER_MAX])
 {
     char with_comma[CSVVALUE_NUMBER_MAX];
+    bool has_point;
 
+    if (csvvalue_is_plain(text, len, &has_point)) {
+        *(char *)mempcpy(out, text, len) = '\0';
+        return CSVVALUE_NUMBER;
+    }
     len = csvvalue_trim(&text, len);
+    if (len > 0 && isalpha((unsigned char)*text))
+        return csvvalue_read_word(text, len, out);
     if (csvvalue_parse(text, len, '.', out)) {
         if (!csvvalue_parse(text, len, ',', with_comma) || strcmp(out, with_comma) == 0)
             return CSVVALUE_NUMBER;
@@ -126,16 +177,5 @@ enum csvvalue_kind csvvalue_read(const struct csvvalue_notation *notation,
         return decimal ? CSVVALUE_NUMBER : CSVVALUE_AMBIGUOUS;
     }
     if (csvvalue_parse(text, len, ',', out)) return CSVVALUE_NUMBER;
-    for (size_t i = 0; i < sizeof WORDS / sizeof *WORDS; i++) {
-        for (size_t w = 0; w < sizeof WORDS->words / sizeof *WORDS->words; w++) {
-            const char *word = WORDS[i].words[w];
-
-            if (!word || strlen(word) != len || strncasecmp(word, text, len) != 0)
-                continue;
-            if (!WORDS[i].number) return CSVVALUE_MISSING;
-            strcpy(out, WORDS[i].number);
-            return CSVVALUE_WORD;
-        }
-    }
-    return CSVVALUE_TEXT;
+    return csvvalue_read_word(text, len, out);
 }

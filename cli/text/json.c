@@ -164,7 +164,7 @@ void json_mark_foreign(json_t *results, const char *text, size_t len)
     size_t depth = 0, n = 0;
     bool quoted = false;
 
-    if (len == 0 || !memmem(text, len, "\\ufffd", 6)) return;
+    if (len == 0 || !memchr(text, '\\', len) || !memmem(text, len, "\\ufffd", 6)) return;
     for (size_t i = 0; i < len; i++) {
         if (text[i] == '\\') {
             if (depth > 1 && len - i >= 6 && memcmp(text + i, "\\ufffd", 6) == 0)

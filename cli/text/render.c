@@ -232,8 +232,9 @@ struct table {
     const struct render_style *style;
     const json_t *columns, *values;
     size_t n_columns, n_rows;
-    const struct frame *frame; /* of the modes that draw one */
-    struct buf cell;           /* the text of the cell at hand */
+    const struct frame *frame;       /* of the modes that draw one */
+    const char *separator, *row_end; /* of the modes that have a separator */
+    struct buf cell;                 /* the text of the cell at hand */
 };
 
 static const json_t *render_table_at(const struct table *t, size_t row, size_t column)
@@ -468,10 +469,9 @@ static void render_table_column(struct table *t, struct shown_column *columns)
 
 static void render_end_field(struct table *t, size_t column)
 {
-    const char *row_end = *t->style->row_separator ? t->style->row_separator : "\n";
+    const char *end = column + 1 < t->n_columns ? t->separator : t->row_end;
 
-    buf_append_str(t->out,
-                   column + 1 < t->n_columns ? render_separator(t->style) : row_end);
+    for (; *end; end++) buf_append_u8(t->out, (uint8_t)*end);
 }
 
 /* Mode csv (RFC 4180, but with \n). */
@@ -537,31 +537,80 @@ static bool render_repeats_header(const struct table *t, size_t row)
     return t->n_columns > 1;
 }
 
+/* The bytes that may make a field of mode csv need quotes. */
+struct csv_marks {
+    bool anywhere[256], at_start[256];
+    bool in_numbers;
+};
+
+static void render_find_csv_marks(struct csv_marks *m, const struct table *t,
+                                  const char *null_text)
+{
+    *m = (struct csv_marks){.anywhere = {['"'] = true, ['\r'] = true, ['\n'] = true}};
+    m->anywhere[(uint8_t)*t->separator] = m->anywhere[(uint8_t)*t->style->row_separator] =
+        true;
+    for (const char *c = " \t\v\f\xef\\N"; *c; c++) m->at_start[(uint8_t)*c] = true;
+    m->at_start[(uint8_t)*null_text] = true;
+    for (const char *c = "0123456789+-.e"; *c; c++)
+        m->in_numbers |= m->anywhere[(uint8_t)*c] || m->at_start[(uint8_t)*c];
+}
+
+/* Appends the value if it clearly needs no quotes, as most do. */
+static bool render_try_bare_field(struct table *t, const struct csv_marks *m,
+                                  const json_t *value, size_t column)
+{
+    if (json_is_number(value) && !m->in_numbers) {
+        render_append_number(t, t->out, value);
+        return true;
+    }
+    const uint8_t *text = (const uint8_t *)json_string_value(value);
+    const size_t len = json_string_length(value);
+    bool marked = len == 0 || m->at_start[*text] || text[len - 1] == ' ' ||
+                  (len >= 4 && memcmp(text, "sep=", 4) == 0) ||
+                  (column == 0 && json_equal(value, json_array_get(t->columns, 0)));
+
+    for (size_t i = 0; i < len; i++) marked |= m->anywhere[text[i]];
+    if (!marked) buf_append(t->out, text, len);
+    return !marked;
+}
+
+/* `start` is where the row began in the output. */
+static void render_append_csv_cell(struct table *t, size_t r, size_t c, size_t start,
+                                   const char *null_text)
+{
+    const struct buf *cell = render_table_cell(t, r, c, null_text);
+    const json_t *value = render_table_at(t, r, c);
+    /* Without quotes, .import would take these for NULL, or for a repeated header. */
+    bool alike = render_cell_is(cell, null_text) || render_cell_is(cell, "NULL") ||
+                 render_cell_is(cell, "\\N") ||
+                 (t->style->to_file && (render_cell_is(cell, "NA") ||
+                                        (c == 0 && render_repeats_header(t, r))));
+
+    if (value && !json_is_null(value))
+        render_append_csv_field(t, (const char *)cell->data, cell->len, alike);
+    else
+        buf_append(t->out, cell->data, cell->len);
+    render_quote_empty_row(t, c, start);
+}
+
 static void render_table_csv(struct table *t)
 {
     const char *null_text = t->style->null_text ? t->style->null_text : "NULL";
-    const bool quotes_header = render_quotes_header(t);
+    const bool quotes_header = !t->style->no_headers && render_quotes_header(t);
+    struct csv_marks marks;
 
+    render_find_csv_marks(&marks, t, null_text);
     for (size_t c = 0; c < t->n_columns && !t->style->no_headers; c++) {
         render_append_csv_field(t, render_column_name(t, c),
                                 strlen(render_column_name(t, c)), quotes_header);
         render_end_field(t, c);
     }
     for (size_t r = 0; r < t->n_rows; r++) {
-        for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
-            const struct buf *cell = render_table_cell(t, r, c, null_text);
-            const json_t *value = render_table_at(t, r, c);
-            /* Without quotes, .import would take these for NULL, or for a repeated header. */
-            bool alike = render_cell_is(cell, null_text) ||
-                         render_cell_is(cell, "NULL") || render_cell_is(cell, "\\N") ||
-                         (t->style->to_file && (render_cell_is(cell, "NA") ||
-                                                (c == 0 && render_repeats_header(t, r))));
+        const json_t *row = json_array_get(t->values, r);
 
-            if (json_is_string(value) || (value && !json_is_null(value)))
-                render_append_csv_field(t, (const char *)cell->data, cell->len, alike);
-            else
-                buf_append(t->out, cell->data, cell->len);
-            render_quote_empty_row(t, c, start);
+        for (size_t c = 0, start = t->out->len; c < t->n_columns; c++) {
+            if (!render_try_bare_field(t, &marks, json_array_get(row, c), c))
+                render_append_csv_cell(t, r, c, start, null_text);
             render_end_field(t, c);
         }
     }
@@ -922,6 +971,8 @@ enum err render_table(struct buf *out, const struct render_style *style,
 
     t.n_columns = json_array_size(columns);
     t.n_rows = json_array_size(values);
+    t.separator = render_separator(style);
+    t.row_end = *style->row_separator ? style->row_separator : "\n";
     t.frame = style->mode == RENDER_BOX        ? &BOX
               : style->mode == RENDER_MARKDOWN ? &MARKDOWN
                                                : &ASCII;
