@@ -4,7 +4,8 @@
  *
  * A key is the hash of a b-tree and a prefix of its key columns. A lookup reads one key. A scan
  * reads the prefix that it stays within, and a range of the next column. A write changes every
- * prefix of its row. A footprint may be imprecise, because COMMIT validates all results anyway.
+ * prefix of its row. Each b-tree has one more key, which lookups read and a truncation writes.
+ * A footprint may be imprecise, because COMMIT validates all results anyway.
  *
  * The header is also compiled with SQLite, so it does not include sqlite3.h.
  *
@@ -51,12 +52,10 @@ struct footprint_trees {
 struct footprint {                  /* all zeros: empty */
     struct footprint_access *items; /* owned, from malloc() */
     size_t n, capacity;
-    bool unbounded;  /* items is incomplete: DDL, a truncation, or over FOOTPRINT_MAX */
+    bool unbounded;  /* items is incomplete: DDL, or over FOOTPRINT_MAX */
     bool for_update; /* the caller sets it for each statement; see sqlite/for_update.c */
     /* For READ COMMITTED: FOR UPDATE and UPDATE lock all columns, and the next two are kept. */
     bool whole_rows;
-    bool
-        bounds_truncation; /* as a write of its b-trees, which misses plain lookups in them */
     struct footprint_trees used;       /* the caller empties it for each statement */
     struct footprint_trees undigested; /* they have rows that footprint_digest() omits */
 
@@ -74,6 +73,7 @@ struct footprint {                  /* all zeros: empty */
         bool ascends;
     } scans[FOOTPRINT_CURSORS];
     uint32_t recent[FOOTPRINT_RECENT];
+    size_t first_shared; /* a query does not rely on earlier items */
 };
 
 /* Append what this thread's statements do from now on. NULL stops that. */

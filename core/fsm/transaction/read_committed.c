@@ -47,7 +47,7 @@ enum err read_committed_step(struct visit *v, const struct db_stmt *in, unsigned
     enum err e = serve_run_step(v, in, &step);
 
     if (e) return e;
-    f->used.opaque |= f->unbounded && !unbounded; /* a truncation visits no b-tree */
+    f->used.opaque |= f->unbounded && !unbounded; /* DDL may visit no b-tree */
     l->own_steps += STATEMENT_STEPS + step.used;
     if (f->for_update || !v->run.only_reads || footprint_uses_undigested(f) ||
         sql_classify_verb(in->sql, in->sql + in->sql_len).verb != SQL_SELECT) {

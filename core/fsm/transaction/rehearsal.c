@@ -254,8 +254,7 @@ static enum lock_result rehearsal_try(struct rehearsal *r, struct db_reader *rea
     struct rehearsal_run h = {.run = {.reader = reader, .max_steps = REHEARSAL_STEPS},
                               .step = {.how = HOW_HASH_SEED,
                                        .time_ns = now->time_ns,
-                                       .seed = table_draw(r->all)},
-                              .footprint.bounds_truncation = true};
+                                       .seed = table_draw(r->all)}};
     struct buf ids = {};
 
     arena_init(&h.arena, 0);

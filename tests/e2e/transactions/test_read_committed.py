@@ -48,6 +48,17 @@ def test_a_query_sees_the_latest_commits_and_its_own_writes(db, writer):
     assert locks(db)["waits"] == 0
 
 
+@pytest.mark.parametrize("query", ["SELECT v FROM plain WHERE id = 1", "SELECT id FROM plain WHERE v = 5"], ids=["rowid", "index"])
+@pytest.mark.quick
+def test_a_lookup_sees_a_truncation(node, query):
+    node.start().execute("CREATE TABLE plain(id INTEGER PRIMARY KEY, v UNIQUE)", "CREATE TABLE other(a)", "INSERT INTO plain VALUES(1, 5)")
+    reader = begin(node, "INSERT INTO other VALUES(1)")
+    assert reader.run(query)
+    begin(node, IMPATIENT, "DELETE FROM plain").run("COMMIT")
+    assert reader.run(query) == []
+    reader.run("COMMIT")
+
+
 def test_a_query_sees_a_new_table(db):
     reader = begin(db, "SAVEPOINT s", read(1))
     db.execute("CREATE TABLE new AS SELECT 7")

@@ -138,7 +138,13 @@ PAIRS = [  # the holder's statement, another one, and whether that waits
     ("SELECT k FROM named WHERE name = 'a'" + LOCK, "SELECT v FROM named WHERE k = 'y'" + LOCK, False),
     ("CREATE TABLE new(a)", add(1), True),
     (add(1), "CREATE TABLE new(a)", True),
-    (add(1), "DELETE FROM log", True),
+    (add(1), "DELETE FROM log", False),
+    ("DELETE FROM log", read(1) + LOCK, False),
+    ("DELETE FROM log", "DELETE FROM log", True),
+    ("DELETE FROM log", "INSERT INTO log DEFAULT VALUES", True),
+    ("INSERT INTO log DEFAULT VALUES", "DELETE FROM log", True),
+    ("DELETE FROM log", f"{add(1)}; SELECT * FROM log WHERE rowid = 1", True),
+    (f"{add(1)}; SELECT * FROM log WHERE rowid = 1", "DELETE FROM log", True),
     (add(1), "CREATE TEMP TABLE new(a)", False),
 ]
 

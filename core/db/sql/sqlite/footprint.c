@@ -169,6 +169,11 @@ static u64 footprint_tree(const VdbeCursor *c)
     return footprint_root(c->pgnoRoot);
 }
 
+static u64 footprint_truncation(u64 tree)
+{
+    return row_add(tree, ROW_BLOB, 0);
+}
+
 /* How many columns of an index take part in keys. */
 static int footprint_width(const VdbeCursor *c)
 {
@@ -302,6 +307,17 @@ static void footprint_write_prefix(struct footprint *f, u64 key, u64 mask,
     }
 }
 
+/* A lookup that claims nothing would not conflict with a truncation, which names no rows. */
+static void footprint_look_into(struct footprint *f, u64 tree)
+{
+    const u64 key = footprint_truncation(tree);
+    uint32_t *recent = &f->recent[key % FOOTPRINT_RECENT];
+
+    if (*recent >= f->first_shared && *recent < f->n && f->items[*recent].key == key)
+        return;
+    if (footprint_add(f, key, FOOTPRINT_EXISTS)) *recent = (uint32_t)f->n - 1;
+}
+
 /* Writes the prefixes that are shorter than n values. Returns the key of all n. */
 static u64 footprint_write_prefixes(struct footprint *f, const VdbeCursor *c,
                                     const Mem *values, int n, u64 mask)
@@ -325,6 +341,7 @@ static struct footprint_access *footprint_read_prefix(struct footprint *f,
                               : footprint_prefix(c, values, n);
 
     if (f->claims) mask = (f->whole_rows ? FOOTPRINT_ALL : mask) | FOOTPRINT_CLAIM;
+    if (!f->claims && n > 0) footprint_look_into(f, footprint_tree(c));
     struct footprint_access *a = footprint_add(f, key, mask);
 
     if (a) a->is_scan = n == 0;
@@ -334,6 +351,7 @@ static struct footprint_access *footprint_read_prefix(struct footprint *f,
 static void footprint_read_row(struct footprint *f, u64 tree, i64 rowid, u64 mask)
 {
     if (f->claims) footprint_write_prefix(f, tree, FOOTPRINT_CLAIM, &rowid);
+    if (!f->claims) footprint_look_into(f, tree);
     if (f->claims && f->whole_rows) mask = FOOTPRINT_ALL;
     footprint_add(f, row_add(tree, ROW_INTEGER, (u64)rowid), mask);
 }
@@ -683,13 +701,15 @@ static void footprint_digest_row(const Vdbe *v, const Op *op)
 
 static void footprint_truncate(struct footprint *f, const Op *op)
 {
-    if (op->p2 != 0) return;
-    f->unbounded = !f->bounds_truncation;
-    if (op->p4type == P4_TABLE) return; /* truncate_report_rows() */
+    if (op->p2 != 0 || op->p4type == P4_TABLE) return; /* see truncate_report_rows() */
     const u64 tree = footprint_root((Pgno)op->p1);
 
     footprint_add(f, tree, FOOTPRINT_ALL | FOOTPRINT_CLAIM);
     footprint_write_prefix(f, tree, FOOTPRINT_ALL, NULL);
+    struct footprint_access *a =
+        footprint_add(f, footprint_truncation(tree), FOOTPRINT_EXISTS);
+
+    if (a) a->writes = true;
 }
 
 static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *op)
@@ -697,8 +717,10 @@ static void footprint_note_trees(struct footprint *f, const Vdbe *v, const Op *o
     f->used.opaque |= v->db->nVdbeExec != 1;
     switch (op->opcode) {
     case OP_Transaction:
-    case OP_SetCookie:
-    case OP_Clear: return;
+    case OP_SetCookie: return;
+    case OP_Clear:
+        if (op->p2 == 0) footprint_add_tree(&f->used, (Pgno)op->p1);
+        return;
     case OP_VUpdate: f->used.opaque = f->undigested.opaque = true; return;
     case OP_VFilter:
         f->used.opaque |= v->apCsr[op->p1]->uc.pVCur->pVtab->pModule->xUpdate != NULL;
@@ -734,6 +756,7 @@ __attribute__((noinline)) static void footprint_op(const Vdbe *v, const Op *op)
     if (f->unbounded || v->db->nVdbeExec != 1) return;
     if (op->opcode == OP_Transaction) {
         f->analyzed = f->rewritten = NULL;
+        f->first_shared = v->readOnly ? f->n : 0;
         return;
     }
     if (f->for_update) footprint_analyze(f, v);
