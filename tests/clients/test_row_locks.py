@@ -1,6 +1,6 @@
 """Row locks through the Python client, SQLAlchemy and Django."""
 import re
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
@@ -105,6 +105,20 @@ def test_sqlalchemys_level_yields_to_the_option_immediate(node):
     with engine.connect() as connection:
         assert connection.get_isolation_level() == "IMMEDIATE"
     engine.dispose()
+
+
+@pytest.mark.parametrize("claim", ["{}", "UPDATE t SET n = twice(id) WHERE id = ({}) RETURNING id"], ids=["query", "write"])
+def test_skip_locked_passes_locked_rows_with_a_function_of_the_application(connect, node, claim):
+    node.execute("INSERT INTO t VALUES (3, 0), (4, 0)")
+    sql = claim.format("SELECT id FROM t WHERE twice(id) > 2 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED")
+    with ExitStack() as stack:
+        workers = [stack.enter_context(closing(rqlited.connect(url(node) + "?isolation_level=read_committed&busy_timeout=1"))) for _ in range(4)]
+        for db in workers:
+            db.create_function("twice", 1, lambda n: 2 * n)
+        assert [db.execute(sql).fetchall() for db in workers] == [[(2,)], [(3,)], [(4,)], []]
+        for db in workers:
+            db.commit()
+    assert node.one("SELECT sum(n) FROM t") == (0 if claim == "{}" else 18)
 
 
 def test_the_guides_job_queue(node, capsys):

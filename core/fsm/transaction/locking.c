@@ -216,7 +216,7 @@ enum err locking_step(struct visit *v, const struct db_stmt *in, unsigned how)
     l->has_nowait |= hint == SQL_NOWAIT;
     l->footprint.for_update = hint != SQL_NO_HINT;
     footprint_record(&l->footprint);
-    if (!e && !l->rerun)
+    if (!e && !l->rerun && statement.sql)
         e = (v->t->kind == TX_READ_COMMITTED ? read_committed_step
                                              : serve_step)(v, &statement, how);
     footprint_record(NULL);

@@ -35,7 +35,8 @@ struct locking {
 /* read_committed.c: replaces serve_step(). The footprint is being recorded. */
 enum err read_committed_step(struct visit *v, const struct db_stmt *in, unsigned how);
 /* skip_locked.c: lock rows for the statement, and limit it to those, with its SQL in *text. One
- * that cannot be limited stays as it is, and waits. */
+ * that cannot be limited stays as it is, and waits. Its SQL becomes NULL if it has failed because
+ * the client must first call its functions. */
 enum err skip_locked_claim(struct visit *v, struct db_stmt *statement, struct buf *text);
 
 #endif

@@ -24,6 +24,7 @@ struct skip_locked {
     struct row_sink sink;
     struct texts *into; /* gets the last value of each row */
     enum err error;
+    bool has_missed; /* a probe needs results of the client's functions */
 
     /* The query with the hint, and places in it. Those from where on may be NULL. */
     const char *start, *end, *from, *after_table, *after_where;
@@ -222,7 +223,17 @@ static bool skip_locked_on_row(struct row_sink *sink, const struct db_value *val
 static void skip_locked_on_failure(struct row_sink *sink, bool flag, const char *text,
                                    size_t len)
 {
-    (void)sink, (void)flag, (void)text, (void)len;
+    const struct skip_locked *s = LIST_ITEM(sink, struct skip_locked, sink);
+
+    if (s->has_missed) sink_failed(s->v->run.sink, sink->sqlite_code, flag, text, len);
+}
+
+static void skip_locked_on_miss(struct row_sink *sink, const void *invocation, size_t len)
+{
+    struct skip_locked *s = LIST_ITEM(sink, struct skip_locked, sink);
+
+    s->has_missed = true;
+    sink_missed(s->v->run.sink, invocation, len);
 }
 
 /* False if it has failed. */
@@ -235,6 +246,7 @@ static bool skip_locked_run(struct skip_locked *s, const struct db_stmt *query,
                            .time_ns = v->now->time_ns,
                            .seed = v->t->seed};
 
+    if (s->has_missed) return false;
     buf_clear(&into->bytes);
     into->n = s->footprint.n = 0;
     s->footprint.unbounded = false;
@@ -348,7 +360,7 @@ static bool skip_locked_try(struct skip_locked *s, const char *keys, size_t n,
     footprint_record(NULL);
     buf_fini(&rows.bytes);
     skip_locked_keep_claims(&s->footprint);
-    if (s->error ||
+    if (s->error || s->has_missed ||
         row_locks_acquire(t->all->locks, &t->locking->locker, &request).result ==
             LOCK_REFUSED)
         return false;
@@ -386,6 +398,7 @@ enum err skip_locked_claim(struct visit *v, struct db_stmt *statement, struct bu
                                             .row = skip_locked_on_row,
                                             .rows_end = null_rows_end,
                                             .written = null_written,
+                                            .missed = skip_locked_on_miss,
                                             .failed = skip_locked_on_failure,
                                             .request_failed = skip_locked_on_failure};
     struct locking *l = v->t->locking;
@@ -410,6 +423,11 @@ enum err skip_locked_claim(struct visit *v, struct db_stmt *statement, struct bu
             s.error = why_set(v->why, ERR_NOMEM, "out of memory");
         statement->sql = (const char *)text->data;
         statement->sql_len = text->len - 1;
+    }
+    if (s.has_missed) {
+        statement->sql = NULL;
+        v->run.failed = true;
+        v->run.counts = false;
     }
     buf_fini(&found.bytes);
     buf_fini(&locked.bytes);
