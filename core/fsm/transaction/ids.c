@@ -23,6 +23,8 @@ struct table {
     const struct ids *last; /* to whom; only compared */
     unsigned users;
     bool shared; /* there has been more than one */
+    bool
+        may_rise; /* a single write has an ID that it gives up if a higher one commits first */
 };
 
 struct floor {
@@ -88,6 +90,10 @@ static int64_t ids_next(const struct ids *ids, struct table *t, int64_t own,
     bool crowded = c->table == t->number && ids->now_ms < c->until_ms;
     int64_t below = own - 1;
 
+    if (ids->has_locks) {
+        crowded |= t->may_rise || ids->all->n_unrehearsed > 0;
+        t->may_rise = false;
+    }
     if (highest > below && highest - below < FAR) below = highest;
     if (t->top - below >= FAR) t->top = 0;
     if (t->shared && t->top > below) below = t->top;
@@ -164,6 +170,7 @@ static int64_t ids_choose(struct program_ids *chooser, const char *name, int64_t
     /* If a single write had to rise there, it would take an ID that a later transaction has. */
     const bool may_fall = unordered->table == number && ids->now_ms < unordered->until_ms;
 
+    if (t && ids->for_commit && !ids->has_locks && !may_fall) t->may_rise = true;
     pthread_mutex_unlock(&ids->all->lock);
     if (!bulk) buf_append(&ids->told, &id, sizeof id);
     if (!bulk && ids->for_commit && id > 0)

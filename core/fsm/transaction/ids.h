@@ -7,6 +7,7 @@
  *
  * Unless row locks are in use, single writes and those that come with COMMIT know nothing of that,
  * and may take an id that was told.  After such a conflict, room is left for them in that table for a while.
+ * A transaction with row locks also leaves room for single writes that began before it and may not keep their ids.
  *
  * Any thread; one at a time for each struct ids.
  */
@@ -27,8 +28,9 @@ struct ids_all {
     struct map tables; /* that open transactions have ids in */
     struct ids_crowded {
         uint64_t table, until_ms;
-    } crowded[IDS_CROWDED],     /* by a table's number */
-        unordered[IDS_CROWDED]; /* the same; their IDs do not follow commit order */
+    } crowded[IDS_CROWDED],       /* by a table's number */
+        unordered[IDS_CROWDED];   /* the same; their IDs do not follow commit order */
+    _Atomic size_t n_unrehearsed; /* single writes in flight that have reserved nothing */
 };
 
 struct ids { /* of one transaction */
@@ -37,6 +39,7 @@ struct ids { /* of one transaction */
     struct buf *
         for_commit; /* borrowed; if not NULL, it gets them too, as db_request.commit_ids */
     bool is_unordered; /* set by the owner: its IDs need not follow commit order */
+    bool has_locks;    /* likewise: it is a transaction with row locks */
 
     struct ids_all *all;
     struct buf tables; /* pointers to those of all that it has ids in */

@@ -346,6 +346,8 @@ static enum err locking_run_and_lock(struct visit *v, struct withheld *w)
     struct transaction *t = v->t;
     struct locking *l = t->locking;
 
+    if (!v->o.queries && !(v->o.how & HOW_READS_ONLY))
+        row_locks_expect(t->all->locks, &l->locker);
     for (unsigned round = 0;; round++) {
         const struct locking_mark mark = locking_mark(t);
         enum err e = locking_run(v, w, round == 0 && !v->c->locks_until_ms);

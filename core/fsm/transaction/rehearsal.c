@@ -100,9 +100,24 @@ static void rehearsal_settled(struct request *c)
     c->settled(c);
 }
 
+static void rehearsal_on_unrehearsed(struct request *c)
+{
+    const struct request_execute *write = LIST_ITEM(c, struct request_execute, base);
+
+    --*write->unrehearsed.count;
+    c->settled = write->unrehearsed.settled;
+    c->settled(c);
+}
+
 bool transactions_hold_write(struct transactions *ts, struct request_execute *c)
 {
-    if (ts->rehearsals.n == 0 && !row_locks_are_in_use(ts->locks)) return false;
+    if (ts->rehearsals.n == 0 && !row_locks_are_in_use(ts->locks)) {
+        c->unrehearsed.count = &ts->ids.n_unrehearsed;
+        c->unrehearsed.settled = c->base.settled;
+        c->base.settled = rehearsal_on_unrehearsed;
+        ++*c->unrehearsed.count;
+        return false;
+    }
     struct rehearsal *r = c->rehearsal = malloc(sizeof *r);
 
     if (!r) {

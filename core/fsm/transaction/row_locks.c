@@ -231,6 +231,15 @@ bool row_locks_note_queued(struct row_locks *locks, uint64_t id, bool queued)
     return holds;
 }
 
+void row_locks_expect(struct row_locks *locks, struct row_locker *locker)
+{
+    if (locker->is_user || locker->id % 2 == 0) return;
+    pthread_mutex_lock(&locks->mutex);
+    locker->is_user = true;
+    if (locks->n_users++ == 0) locks->in_use_until_ms = UINT64_MAX;
+    pthread_mutex_unlock(&locks->mutex);
+}
+
 struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
                                            struct row_locker *locker,
                                            const struct lock_request *request)
@@ -238,11 +247,8 @@ struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
     struct lock_owner *o = &locker->owner;
     struct row_locks_outcome outcome;
 
+    row_locks_expect(locks, locker);
     pthread_mutex_lock(&locks->mutex);
-    if (!locker->is_user && locker->id % 2) {
-        locker->is_user = true;
-        if (locks->n_users++ == 0) locks->in_use_until_ms = UINT64_MAX;
-    }
     outcome.result =
         lock_queue_acquire(&locks->queue, o, request, row_locks_now_ms(locks));
     outcome.loss = o->loss;

@@ -52,6 +52,8 @@ void row_locks_leave(struct row_locks *locks, struct row_locker *locker,
                      uint64_t silence_ms, bool heartbeats);
 /* Likewise, while a request waits for a reader thread. False: id holds no lock. */
 bool row_locks_note_queued(struct row_locks *locks, uint64_t id, bool queued);
+/* Before a transaction's write: single writes are rehearsed from now on, as after its first lock. */
+void row_locks_expect(struct row_locks *locks, struct row_locker *locker);
 struct row_locks_outcome row_locks_acquire(struct row_locks *locks,
                                            struct row_locker *locker,
                                            const struct lock_request *request);

@@ -110,6 +110,25 @@ def test_a_delayed_insert_keeps_the_rowid_that_it_has_reserved(db, pool, key):
     assert db.query("SELECT who FROM n") == [["holder"], ["single"], ["immediate"], ["holder"]]
 
 
+@pytest.mark.parametrize("is_rehearsed", [False, True])
+@pytest.mark.quick
+def test_the_first_holder_in_a_table_keeps_its_rowid_beside_an_earlier_write(db, pool, is_rehearsed):
+    insert = "INSERT INTO n(who) VALUES('{}')".format
+    db.execute("CREATE TABLE n(id INTEGER PRIMARY KEY, who)")
+    if is_rehearsed:
+        begin(db, add(1)).run("COMMIT")
+    immediate = Connection(db)
+    immediate.run("BEGIN IMMEDIATE", "SELECT * FROM n")
+    single = pool.submit(db.execute, insert("single"))
+    wait_until(lambda: activity(db, waiting_for="lease"), "the write to wait for the lease")
+    immediate.run(insert("immediate"))
+    holder = begin(db, insert("holder"))
+    immediate.run("COMMIT")
+    single.result()
+    holder.run("COMMIT")
+    assert db.query("SELECT who FROM n") == [["immediate"], ["single"], ["holder"]]
+
+
 def test_a_write_of_another_column_does_not_wait_for_a_serializable_holder(db):
     holder = Connection(db)
     holder.run("BEGIN", read(1) + " FOR UPDATE")
