@@ -16,6 +16,7 @@ enum {
     OVER_ANSWER_MAX = 4096, /* bytes */
     WAITING_MAX = 64,       /* requests, for one transaction */
     SWEEP_MS = 1000,
+    KEEP_CONNECTION_MS = 60000, /* if it is idle, and memory is not short */
     EVICTABLE_MS =
         5000, /* idle for this long, a transaction yields its memory to new ones */
     NS_PER_MS = 1000000
@@ -331,7 +332,7 @@ void transactions_sweep(struct transactions *ts, const struct transactions_now *
     table_resume(ts, due);
     kept_views_sweep(ts->kept, now->ms);
     if (now->term == 0) temp_store_clear(&ts->temps);
-    private_all_sweep(ts->privates, ts->o.idle_ms / SWEEP_MS + 1);
+    private_all_sweep(ts->privates, KEEP_CONNECTION_MS / SWEEP_MS);
 }
 
 /* --- taking one --------------------------------------------------------------------- */

@@ -6,6 +6,7 @@ import sqlite3
 import pytest
 
 from chaos import SEED
+from conftest import wait_until
 from test_transactions import COUNT, TABLE, begin, figures
 
 MODULES = {"fts5": ("fts5(v)", "'w' || new.v", "f MATCH 'w1'", "f_data"), "fts4": ("fts4(v)", "'w' || new.v", "f MATCH 'w1'", "f_segdir"),
@@ -48,6 +49,23 @@ def test_a_write_in_a_savepoint_keeps_the_connection(node):
     begin(node, "SAVEPOINT s", "INSERT INTO f VALUES ('word')", "RELEASE s").run("ROLLBACK")
     assert figures(node)["memory"] > 0
     assert begin(node).rows("SELECT * FROM f('word')") == []
+
+
+@pytest.mark.exhaustive
+def test_idle_connections_last_for_a_minute(node, clock):
+    def sweep():  # only a sweep ends an idle transaction
+        begin(node, "SELECT 1")
+        clock.advance(2)
+        wait_until(lambda: figures(node)["open"] == 0, "a sweep")
+
+    node.start("-tx-idle-timeout", "2s").execute(TABLE)
+    for tx in [begin(node, "SELECT * FROM t") for _ in range(12)]:
+        tx.send("ROLLBACK")
+    kept = figures(node)["memory"]
+    for _ in range(4):
+        sweep()
+    assert figures(node)["memory"] > kept * 0.8
+    wait_until(lambda: sweep() or figures(node)["memory"] < kept / 4, "the connections to close")
 
 
 def test_a_commit_that_runs_twice_counts_a_failed_statement_once(node):
