@@ -101,7 +101,7 @@ func (h *heartbeat) tick() (*host, []byte) {
 		h.used = false
 		return h.host, nil
 	}
-	return h.host, appendFlag(appendString(nil, fieldState, h.state), fieldHeartbeat, true)
+	return h.host, appendHeartbeat(appendString(nil, fieldState, h.state), true)
 }
 
 // sendHeartbeats uses a second channel, because the connection's own belongs to the application's goroutine.

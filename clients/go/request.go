@@ -38,7 +38,12 @@ const (
 	fieldClose           = 20
 	fieldQueryOnly       = 22
 	fieldHeartbeat       = 23
+	fieldNeverReplays    = 43
 )
+
+func appendHeartbeat(b []byte, on bool) []byte {
+	return appendFlag(appendFlag(b, fieldHeartbeat, on), fieldNeverReplays, on)
+}
 
 func milliseconds(d time.Duration) uint64 {
 	return uint64(math.Max(0, math.Min(math.Ceil(float64(d)/float64(time.Millisecond)), math.MaxInt32)))
@@ -93,7 +98,7 @@ func (c *conn) statementRequest(ctx context.Context, query string, args []driver
 	}
 	b := appendVarint(c.request(ctx), fieldBinding, uint64(binding))
 	b = appendFlag(b, fieldQueryOnly, c.tx.readOnly)
-	b = appendFlag(b, fieldHeartbeat, c.announcesHeartbeats(query))
+	b = appendHeartbeat(b, c.announcesHeartbeats(query))
 	if c.tx.begin != "" {
 		b, _ = appendStatement(b, c.tx.begin, nil)
 	}

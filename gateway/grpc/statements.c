@@ -173,6 +173,7 @@ enum err grpc_statements_convert_run(Rqlite__QueryRequest *out,
     out->changed_since = in->changed_since;
     out->heartbeat = in->heartbeat;
     out->replay = in->replay;
+    out->never_replays = in->never_replays;
     out->schema_version = in->schema_version;
     out->time_ns = in->time_ns;
     out->seed = in->seed;

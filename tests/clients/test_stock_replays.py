@@ -26,13 +26,13 @@ def crash(cluster, leader):
     leader.kill()
 
 
-def refusals(cluster):
+def refusals(cluster, **options):
     """Writes once, and returns how often a reservation refused that."""
     errors = []
 
     def written():
         try:
-            return RunConnection(cluster.leader(), heartbeat=True)(INSERT).codes == [0]
+            return RunConnection(cluster.leader(), heartbeat=True, **options)(INSERT).codes == [0]
         except grpc.RpcError as error:
             errors.append(error.details())
             return False
@@ -61,6 +61,22 @@ def test_a_client_that_cannot_write_causes_no_reservation(cluster):
     assert not any(RunConnection(leader, heartbeat=True, replay=True, query_only=True)("BEGIN", "SELECT * FROM t").codes)
     transfer(cluster, leader)
     assert refusals(cluster) == 0
+
+
+def test_a_client_that_never_replays_causes_no_reservation(cluster):
+    leader = start(cluster)
+    db = RunConnection(leader, heartbeat=True, never_replays=True)
+    assert not any(db("BEGIN", INSERT).codes)
+    db()
+    transfer(cluster, leader)
+    assert refusals(cluster) == 0
+
+
+def test_a_client_that_never_replays_ignores_a_reservation(cluster):
+    leader = start(cluster)
+    assert not any(RunConnection(leader, heartbeat=True)("BEGIN", INSERT).codes)
+    transfer(cluster, leader)
+    assert refusals(cluster, never_replays=True) == 0
 
 
 def assert_reserved(cluster, change, *statements):

@@ -270,6 +270,7 @@ static void call_fill(struct call *c)
     c->query.tx_writes = c->query.rows = true;
     c->query.heartbeat = c->host->w->c.heartbeats && t->id % 4 == 0;
     c->query.replay = c->query.heartbeat && t->id % 5 == 0;
+    c->query.never_replays = c->query.heartbeat && t->id % 5 == 1;
     /* With another transaction's settings, it writes 0 instead of its id. */
     bool heeds_case = t->id % 7 == 0;
     if (heeds_case || t->id % 7 == 1)

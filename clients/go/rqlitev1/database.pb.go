@@ -837,6 +837,9 @@ type RunRequest struct {
 	// a transaction may have been open, a new leader refuses other writes that set
 	// heartbeat for its first second.
 	Replay bool `protobuf:"varint,24,opt,name=replay,proto3" json:"replay,omitempty"`
+	// With heartbeat: the client never sets replay. No leader then holds back other
+	// writes for its transaction, nor its writes for that of another client.
+	NeverReplays bool `protobuf:"varint,43,opt,name=never_replays,json=neverReplays,proto3" json:"never_replays,omitempty"`
 	// If not 0: fail with SQLITE_SCHEMA unless PRAGMA schema_version is one less.
 	// Not checked in a retry, nor once a transaction has its snapshot.
 	SchemaVersion uint64 `protobuf:"varint,25,opt,name=schema_version,json=schemaVersion,proto3" json:"schema_version,omitempty"`
@@ -1087,6 +1090,13 @@ func (x *RunRequest) GetHeartbeat() bool {
 func (x *RunRequest) GetReplay() bool {
 	if x != nil {
 		return x.Replay
+	}
+	return false
+}
+
+func (x *RunRequest) GetNeverReplays() bool {
+	if x != nil {
+		return x.NeverReplays
 	}
 	return false
 }
@@ -3178,7 +3188,7 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"\x0fbusy_timeout_ms\x18\n" +
 	" \x01(\x11R\rbusyTimeoutMs\x12\x16\n" +
 	"\x06packed\x18\v \x01(\bR\x06packed\x12\x10\n" +
-	"\x03tag\x18\f \x01(\tR\x03tag\"\xec\v\n" +
+	"\x03tag\x18\f \x01(\tR\x03tag\"\x91\f\n" +
 	"\n" +
 	"RunRequest\x124\n" +
 	"\n" +
@@ -3210,7 +3220,8 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"\n" +
 	"query_only\x18\x16 \x01(\bR\tqueryOnly\x12\x1c\n" +
 	"\theartbeat\x18\x17 \x01(\bR\theartbeat\x12\x16\n" +
-	"\x06replay\x18\x18 \x01(\bR\x06replay\x12%\n" +
+	"\x06replay\x18\x18 \x01(\bR\x06replay\x12#\n" +
+	"\rnever_replays\x18+ \x01(\bR\fneverReplays\x12%\n" +
 	"\x0eschema_version\x18\x19 \x01(\x04R\rschemaVersion\x12\x17\n" +
 	"\atime_ns\x18\x1a \x01(\x06R\x06timeNs\x12\x12\n" +
 	"\x04seed\x18\x1b \x01(\x06R\x04seed\x12\x1c\n" +

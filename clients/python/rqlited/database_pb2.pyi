@@ -105,7 +105,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: _Optional[bool] = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "never_replays", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -138,6 +138,7 @@ class RunRequest(_message.Message):
     QUERY_ONLY_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     REPLAY_FIELD_NUMBER: _ClassVar[int]
+    NEVER_REPLAYS_FIELD_NUMBER: _ClassVar[int]
     SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
     TIME_NS_FIELD_NUMBER: _ClassVar[int]
     SEED_FIELD_NUMBER: _ClassVar[int]
@@ -180,6 +181,7 @@ class RunRequest(_message.Message):
     query_only: bool
     heartbeat: bool
     replay: bool
+    never_replays: bool
     schema_version: int
     time_ns: int
     seed: int
@@ -198,7 +200,7 @@ class RunRequest(_message.Message):
     column_origins: bool
     random_key: bytes
     ignores_time_zone: bool
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., serial: _Optional[int] = ..., retry: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: _Optional[bool] = ..., transaction_temp: _Optional[bool] = ..., abort: _Optional[bool] = ..., detach: _Optional[bool] = ..., close: _Optional[bool] = ..., describe: _Optional[bool] = ..., query_only: _Optional[bool] = ..., heartbeat: _Optional[bool] = ..., replay: _Optional[bool] = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: _Optional[bool] = ..., snapshot_index: _Optional[int] = ..., needs_lease: _Optional[bool] = ..., ordered_rowids: _Optional[bool] = ..., many_parameters: _Optional[bool] = ..., like_skips_blobs: _Optional[bool] = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: _Optional[bool] = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: _Optional[bool] = ...) -> None: ...
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., serial: _Optional[int] = ..., retry: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: _Optional[bool] = ..., transaction_temp: _Optional[bool] = ..., abort: _Optional[bool] = ..., detach: _Optional[bool] = ..., close: _Optional[bool] = ..., describe: _Optional[bool] = ..., query_only: _Optional[bool] = ..., heartbeat: _Optional[bool] = ..., replay: _Optional[bool] = ..., never_replays: _Optional[bool] = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: _Optional[bool] = ..., snapshot_index: _Optional[int] = ..., needs_lease: _Optional[bool] = ..., ordered_rowids: _Optional[bool] = ..., many_parameters: _Optional[bool] = ..., like_skips_blobs: _Optional[bool] = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: _Optional[bool] = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: _Optional[bool] = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")

@@ -2,9 +2,9 @@
 /*
  * Decides whether a new leader reserves its first second for replays.
  *
- * A client with heartbeats replays its transaction after a leader change. The replay fails if
- * another write has taken its rowids, so such clients' other writes are refused meanwhile. That
- * pause is skipped if no transaction can need it.
+ * A client with heartbeats replays its transaction after a leader change, unless it has set
+ * never_replays. The replay fails if another write has taken its rowids, so such clients' other
+ * writes are refused meanwhile. That pause is skipped if no transaction can need it.
  *
  * Every Raft message carries the sender's latest notice of whether one is open. Notices are
  * ordered by term and serial number. The leader acknowledges a transaction's first write only

@@ -48,7 +48,8 @@ void serve_receive_replays(void *serve, const struct raft_message *m)
 
 bool reserve_refuse(struct serve *s, struct request_query *c)
 {
-    if (!c->request->heartbeat || c->request->replay || !state_is_leader(s->o.state) ||
+    if (!c->request->heartbeat || c->request->replay || c->request->never_replays ||
+        !state_is_leader(s->o.state) ||
         !replays_are_reserved(&s->tx.replays, serve_now_ms(s)))
         return false;
     request_fail(&c->base, ERR_NOT_READY,

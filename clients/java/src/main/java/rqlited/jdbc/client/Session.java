@@ -510,6 +510,7 @@ public final class Session {
     }
     // With this flag, an auto-commit write fails after busy_timeout, and overwrites no locked row.
     options.setHeartbeat(open || begins || (mayCommit && config.readCommitted));
+    options.setNeverReplays(options.getHeartbeat());
     Request request = new Request(options.build(), commands);
     try {
       if (open || begins || mayCommit || state.getHasTemp()) {
@@ -642,7 +643,11 @@ public final class Session {
         heartbeat = cleanupLimit(newCancellation(0));
         transport.post(
             new Request(
-                RunRequest.newBuilder().setState(state.getState()).setHeartbeat(true).build()),
+                RunRequest.newBuilder()
+                    .setState(state.getState())
+                    .setHeartbeat(true)
+                    .setNeverReplays(true)
+                    .build()),
             heartbeat);
         transport.flush(heartbeat);
       }
