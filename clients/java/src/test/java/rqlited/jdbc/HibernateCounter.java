@@ -6,6 +6,7 @@ import jakarta.persistence.EntityManagerFactory;
 import jakarta.persistence.Id;
 import jakarta.persistence.LockModeType;
 import jakarta.persistence.PersistenceException;
+import java.util.Map;
 import org.hibernate.jpa.HibernatePersistenceConfiguration;
 
 /** Increments a locked row until it is killed, for tests/clients/test_workers.py. */
@@ -18,16 +19,16 @@ public final class HibernateCounter {
 
   private HibernateCounter() {}
 
-  static EntityManagerFactory open(String url) {
+  static EntityManagerFactory open(String url, Map<String, ?> settings) {
     return new HibernatePersistenceConfiguration("counters")
         .managedClass(Counter.class)
         .jdbcUrl(url)
-        .property("hibernate.dialect", "rqlited.jdbc.hibernate.RqlitedDialect")
+        .properties(settings)
         .createEntityManagerFactory();
   }
 
   public static void main(String[] arguments) {
-    EntityManagerFactory factory = open("jdbc:" + arguments[0]);
+    EntityManagerFactory factory = open("jdbc:" + arguments[0], Map.of());
     while (true) {
       try {
         long n =

@@ -7,6 +7,7 @@ import static java.sql.Connection.TRANSACTION_READ_COMMITTED;
 import static java.sql.Connection.TRANSACTION_REPEATABLE_READ;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static rqlited.jdbc.Fixtures.assertState;
 import static rqlited.jdbc.Fixtures.exec;
@@ -16,10 +17,15 @@ import jakarta.persistence.EntityManager;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
+import org.hibernate.HibernateException;
 import org.hibernate.Timeouts;
+import org.hibernate.community.dialect.SQLiteDialect;
+import org.hibernate.engine.spi.SessionFactoryImplementor;
 import org.junit.jupiter.api.Test;
 import rqlited.jdbc.HibernateCounter.Counter;
+import rqlited.jdbc.hibernate.RqlitedDialect;
 
 class IsolationIT extends SingleNode {
   private static final String READ_COMMITTED = "isolation_level=read_committed";
@@ -63,6 +69,33 @@ class IsolationIT extends SingleNode {
     assertEquals("3", stored());
   }
 
+  public static final class OwnDialect extends SQLiteDialect {
+    public OwnDialect() {}
+  }
+
+  private Class<?> dialect(String options, Class<?> configured) {
+    Map<String, ?> settings =
+        configured == null ? Map.of() : Map.of("hibernate.dialect", configured.getName());
+    try (var factory = HibernateCounter.open(Node.url(node) + "?" + options, settings)) {
+      return factory
+          .unwrap(SessionFactoryImplementor.class)
+          .getJdbcServices()
+          .getDialect()
+          .getClass();
+    }
+  }
+
+  @Test
+  void hibernateNeverReadsCommittedWithADialectThatDropsLocks() {
+    assertEquals(RqlitedDialect.class, dialect(READ_COMMITTED, SQLiteDialect.class));
+    assertEquals(SQLiteDialect.class, dialect("immediate=true", null));
+    assertEquals(OwnDialect.class, dialect("immediate=true", OwnDialect.class));
+    var refusal =
+        assertThrows(HibernateException.class, () -> dialect(READ_COMMITTED, OwnDialect.class));
+    String text = refusal + " " + refusal.getCause();
+    assertTrue(text.contains("drops FOR UPDATE"), text);
+  }
+
   @Test
   void hibernateLocksAndSkipsRows() throws Exception {
     exec(db, "CREATE TABLE counters (id INTEGER PRIMARY KEY, n)");
@@ -73,7 +106,7 @@ class IsolationIT extends SingleNode {
             entities -> entities.find(Counter.class, 1, PESSIMISTIC_READ),
             entities -> entities.lock(entities.find(Counter.class, 1), PESSIMISTIC_WRITE),
             entities -> entities.refresh(entities.find(Counter.class, 1), PESSIMISTIC_WRITE));
-    try (var factory = HibernateCounter.open(Node.url(node) + "?" + READ_COMMITTED)) {
+    try (var factory = HibernateCounter.open(Node.url(node) + "?" + READ_COMMITTED, Map.of())) {
       for (var lockFirst : ways) {
         factory.runInTransaction(holder -> {
           lockFirst.accept(holder);

@@ -22,7 +22,7 @@ import org.hibernate.sql.exec.spi.JdbcOperation;
 
 /** Hibernate's SQLite dialect, except that pessimistic lock modes emit FOR UPDATE. */
 @SuppressWarnings({"deprecation", "removal"}) // the methods that it overrides take LockOptions
-public final class RqlitedDialect extends SQLiteDialect {
+public class RqlitedDialect extends SQLiteDialect {
   public RqlitedDialect(DialectResolutionInfo info) {
     super(info);
   }
