@@ -79,3 +79,15 @@ def test_the_haproxy_recipe_serves_the_plain_client_after_a_kill(js, brisk, clus
 def test_row_locks_and_read_committed_as_sql(js, node, monkeypatch):
     monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{node.start().http}")
     run("node", "row_locks.js")
+
+
+def test_a_holder_that_loses_its_locks_in_a_pause_cannot_commit(js, node, clock, monkeypatch):
+    node.start().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, n)", "INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
+    monkeypatch.setenv("DATABASE_URL", f"http://127.0.0.1:{node.http}")
+    with subprocess.Popen(["node", "paused_holder.js"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, preexec_fn=die_with_us) as holder:
+        assert holder.stdout.readline() == "paused\n"
+        clock.advance(5)
+        node.execute("UPDATE t SET n = n + 10")
+        holder.communicate("\n", timeout=PATIENCE)
+    assert holder.returncode == 0
+    assert node.query("SELECT DISTINCT n FROM t") == [[10]]
