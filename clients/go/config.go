@@ -62,8 +62,6 @@ type Config struct {
 	LocalReads bool
 	// For test systems: use the hosts even if a recovery has replaced their cluster. This can lose writes.
 	AnyCluster bool
-	// Deprecated: these have no effect. Every transaction keeps its write lease, and a context that ends cancels its write.
-	KeepLease, Interrupt bool
 
 	// The options that the DSN turned off, which their environment variables must not turn on.
 	declined struct{ concurrent, transactionTemp, anyCluster bool }
@@ -182,8 +180,6 @@ func (c *Config) set(name string, options url.Values) (err error) {
 		}
 	case "immediate":
 		c.Immediate, err = parseBool(value)
-	case "keep_lease":
-		c.KeepLease, err = parseBool(value)
 	case "concurrent":
 		c.Concurrent, err = parseBool(value)
 		c.declined.concurrent = !c.Concurrent
@@ -206,8 +202,6 @@ func (c *Config) set(name string, options url.Values) (err error) {
 	case "any_cluster":
 		c.AnyCluster, err = parseBool(value)
 		c.declined.anyCluster = !c.AnyCluster
-	case "interrupt":
-		c.Interrupt, err = parseBool(value)
 	case "convert_integers":
 		c.ConvertIntegers, err = parseBool(value)
 	case "busy_timeout":

@@ -61,7 +61,7 @@ def test_writers_that_pause_all_commit(node, directory, mode):
 @pytest.mark.soak
 def test_heartbeats_reach_the_leader_through_a_follower(cluster):
     cluster.start(2)
-    outcomes, stalled = run_writers(cluster.leader(), "threads", f"{hosts(cluster.follower())}?keep_lease=true")
+    outcomes, stalled = run_writers(cluster.leader(), "threads", hosts(cluster.follower()))
     assert outcomes == ["committed"] * 3 or stalled
 
 

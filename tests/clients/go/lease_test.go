@@ -100,11 +100,6 @@ func awaitActivity(text string, listed bool) {
 	}
 }
 
-func TestOptionsWithoutEffectStayValid(t *testing.T) {
-	is(t, open("?keep_lease=true&interrupt=true").Ping(), nil)
-	is(t, sql.OpenDB(rqlited.NewConnector(rqlited.Config{Hosts: []string{*address}, KeepLease: true, Interrupt: true})).Ping(), nil)
-}
-
 func TestRowLocks(t *testing.T) {
 	db := open("?locking=true&busy_timeout=1ms")
 	db.MustExec("INSERT INTO t (id, v) VALUES (1, 1), (2, 2)")
