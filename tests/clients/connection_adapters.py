@@ -5,13 +5,12 @@ import subprocess
 from pathlib import Path
 
 import hrana
-import rqlite_tx
 import rqlited
 from conftest import BIN, PATIENCE, ROOT
 from driver_fixtures import hosts
 from sql_lines import Outcome, Program, build_c_client
 
-CLIENTS = ["c", "rqlited", "rqlite_tx", "go", "hrana", "shell"]
+CLIENTS = ["c", "rqlited", "go", "hrana", "shell"]
 
 
 def literals(rows):
@@ -63,22 +62,6 @@ class Python:
         self.db.close()
 
 
-class RqliteTx(Python):
-    """Its code is an exception class."""
-
-    def __init__(self, nodes):
-        self.db = rqlite_tx.connect(host="127.0.0.1", port=nodes[-1].http, autocommit=True)
-
-    def send(self, statements):
-        try:
-            return Outcome(self.rows(statements), "", 0, not self.db.in_transaction)
-        except (rqlite_tx.IntegrityError, rqlite_tx.OperationalError) as error:
-            if "a statement has rolled it back" in str(error):
-                self.db.rollback()  # it rejects statements until then
-            kind = sqlite3.IntegrityError if isinstance(error, rqlite_tx.IntegrityError) else sqlite3.OperationalError
-            return Outcome([], str(error), kind, not self.db.in_transaction)
-
-
 class Hrana:
     def __init__(self, nodes):
         self.stream = hrana.Stream(nodes[-1])
@@ -107,6 +90,6 @@ def connector(client, directory, tree=ROOT):
         program = build_c_client(directory, tree, binaries)
     if client == "go":
         subprocess.check_call(["go", "build", "-buildvcs=false", "-o", program, "./lines"], cwd=Path(tree, "tests/clients/go"))
-    return {"rqlited": Python, "rqlite_tx": RqliteTx, "hrana": Hrana, "shell": lambda nodes: Shell(nodes, f"{binaries}/rqlite"),
+    return {"rqlited": Python, "hrana": Hrana, "shell": lambda nodes: Shell(nodes, f"{binaries}/rqlite"),
             "c": lambda nodes: Lines(program, ",".join(f"127.0.0.1:{node.raft}" for node in nodes)),
             "go": lambda nodes: Lines(program, hosts(*nodes))}[client]

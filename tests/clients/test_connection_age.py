@@ -12,7 +12,7 @@ from connection_adapters import connector
 from driver_fixtures import hosts
 from run_fixtures import app, launcher  # noqa: F401
 
-DRIVERS = ["c", "go", "rqlited", "rqlite_tx"]
+DRIVERS = ["c", "go", "rqlited"]
 # Half of -http-idle-timeout, after which a stalled call would succeed on a new connection.
 STALL_SECONDS = 60
 # Calls, and the bytes that each sends and receives.

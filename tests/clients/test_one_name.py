@@ -86,19 +86,3 @@ def test_certificate_for_the_addresses_alone_is_rejected(one_name, writers):
     (command,), _ = writers
     done = subprocess.run([*command, "1"], input="", capture_output=True, text=True, timeout=PATIENCE, check=False)
     assert done.returncode != 0 and "certificate" in done.stderr
-
-
-RQLITE_TX = """
-import rqlite_tx, ssl, sys
-db = rqlite_tx.connect("https", "db.test", int(sys.argv[1]), ssl.create_default_context(cafile=sys.argv[2]), timeout=5)
-db.execute("CREATE TABLE t(v)")
-db.commit()
-"""
-
-
-def test_rqlite_tx_passes_addresses_that_are_frozen_or_have_no_leader(one_name):
-    frozen, healthy = one_name.start_cluster(1) + one_name.start_cluster(1)
-    one_name.publish(frozen, one_name.start_without_leader(), healthy)
-    frozen.freeze()
-    subprocess.run(one_name.command(sys.executable, "-c", RQLITE_TX, str(one_name.http), one_name.ca.cert), timeout=PATIENCE, check=True)
-    assert healthy.one("SELECT count(*) FROM t") == 0

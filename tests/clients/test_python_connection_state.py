@@ -1,11 +1,9 @@
-"""State that SQLite keeps in a connection, through the Python clients."""
+"""State that SQLite keeps in a connection, through the Python client."""
 import asyncio
-import json
 import sqlite3
 from contextlib import closing, suppress
 
 import pytest
-import rqlite_tx
 import rqlited
 import rqlited.sqlalchemy
 import sqlalchemy
@@ -67,12 +65,10 @@ def test_busy_timeout_reads_back(db):
         assert db.execute("PRAGMA busy_timeout").fetchall() == [(value,)]
 
 
-@pytest.fixture(params=["rqlited", "rqlite_tx"])
-def connect(node, request):
+@pytest.fixture
+def connect(node):
     node.start()
-    if request.param == "rqlited":
-        return lambda **options: rqlited.connect(hosts(node), **options)
-    return lambda **options: rqlite_tx.connect(host=node.host, port=node.http, **options)
+    return lambda **options: rqlited.connect(hosts(node), **options)
 
 
 SCHEMA = """DROP TABLE IF EXISTS p; DROP TABLE IF EXISTS k; DROP TABLE IF EXISTS w;
@@ -157,7 +153,6 @@ def test_counters_are_unknown_after_an_interrupted_write_but_not_a_read(connect,
     def execute_without_response(sql):
         with monkeypatch.context() as patch, pytest.raises(KeyboardInterrupt):
             patch.setattr("rqlited._transport.Transport.read", interrupt)
-            patch.setattr("http.client.HTTPConnection.getresponse", interrupt)
             db.execute(sql)
 
     db = connect(isolation_level=None)
@@ -171,8 +166,8 @@ def test_counters_are_unknown_after_an_interrupted_write_but_not_a_read(connect,
     assert db.execute("INSERT INTO t VALUES(9)").execute("SELECT last_insert_rowid()").fetchone()[0] == 9
 
 
-@pytest.mark.parametrize("scheme, asynchronous", [("rqlited", False), ("rqlited", True), ("rqlite+tx", False)])
-def test_a_pool_replaces_a_connection_that_lost_its_temp_objects(db, node, scheme, asynchronous):
+@pytest.mark.parametrize("asynchronous", [False, True])
+def test_a_pool_replaces_a_connection_that_lost_its_temp_objects(db, node, asynchronous):
     def use(engine):
         with engine.begin() as connection:
             connection.exec_driver_sql("CREATE TEMP TABLE child(a)")
@@ -186,8 +181,7 @@ def test_a_pool_replaces_a_connection_that_lost_its_temp_objects(db, node, schem
             connection.exec_driver_sql("INSERT INTO child VALUES(2)")
         engine.dispose()
 
-    sqlalchemy.dialects.registry.register("rqlite.tx", "rqlite_tx.dialect", "Dialect")
-    url = f"{scheme}://{hosts(node)}"
+    url = f"rqlited://{hosts(node)}"
     if asynchronous:
         asyncio.run(sqlalchemy.util.greenlet_spawn(use, create_async_engine(url).sync_engine))
     else:
@@ -204,50 +198,12 @@ def test_a_first_write_takes_the_lease_unless_concurrent(connect, node, concurre
     def locks():
         with db, other:
             db.executemany("INSERT INTO t VALUES(?)", [["x" * 200_000]] * 3)
-            with suppress(rqlited.DatabaseLocked, rqlite_tx.DatabaseLocked):
+            with suppress(rqlited.DatabaseLocked):
                 other.execute("BEGIN IMMEDIATE")
             return not other.in_transaction
 
     # A holder loses the lease if this process is descheduled for half a second.
     assert not locks() if concurrent else wait_until(locks, "a held lease")
-
-
-@pytest.mark.parametrize("first, committing", [
-    ("DROP TABLE child", "PRAGMA foreign_keys=ON"), ("DROP TABLE child", "VACUUM"), ("DROP TABLE child", "BEGIN"),
-    ("WITH x AS (SELECT 1) DELETE FROM child", "PRAGMA foreign_keys=OFF"), ("", "DELETE FROM child; PRAGMA foreign_keys=ON")])
-def test_rqlite_tx_warns_of_an_implicit_commit_or_refuses_it(db, node, first, committing):
-    strict, default = (rqlite_tx.connect(host=node.host, port=node.http, implicit_commit=allowed) for allowed in (False, True))
-    strict.isolation_level = None
-    strict.execute(first)
-    with pytest.raises(rqlite_tx.OperationalError, match="implicit_commit"):
-        strict.execute(committing)
-    strict.rollback()
-    assert node.query("SELECT * FROM child") == [[1]]
-    with pytest.warns(rqlite_tx.ImplicitCommitWarning):
-        default.execute(first).execute(committing)
-    default.rollback()
-    assert "values" not in node.post("/db/query", ["SELECT * FROM child"]).results[0]
-
-
-def test_rqlite_tx_needs_only_the_permission_of_its_statements(node, tmp_path):
-    (tmp_path / "users").write_text(json.dumps([{"username": p, "password": "p", "perms": [p]} for p in ("all", "query", "execute")]))
-    node.login = "all:p"
-    node.start("-auth", str(tmp_path / "users"))
-    reader, writer = (rqlite_tx.connect(host=node.host, port=node.http, user=user, password="p") for user in ("query", "execute"))
-    with writer:
-        assert writer.execute("CREATE TABLE t(a)").execute("INSERT INTO t VALUES(1) RETURNING a").fetchone()[0] == 1
-    with reader:
-        assert reader.execute("SELECT a FROM t").fetchone()[0] == 1
-    for db, sql in (reader, "DELETE FROM t"), (writer, "SELECT a FROM t"):
-        with pytest.raises(rqlite_tx.OperationalError, match="HTTP 401"):
-            db.execute(sql)
-
-
-@pytest.mark.filterwarnings("error::rqlite_tx.ImplicitCommitWarning")
-def test_rqlite_tx_does_not_warn_of_committing_reads(db, node):
-    with rqlite_tx.connect(host=node.host, port=node.http) as reader:
-        reader.execute("SELECT * FROM t").execute("PRAGMA table_info(t)").execute("PRAGMA foreign_keys=ON")
-        assert not reader.in_transaction
 
 
 def test_an_unrelated_temp_table_stops_no_update_after_a_restart(db, node):

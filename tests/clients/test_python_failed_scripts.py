@@ -1,8 +1,7 @@
-"""The warnings after a failed script, and the environment variables of the Python drivers."""
+"""The warnings after a failed script, and the environment variables of the Python driver."""
 import warnings
 
 import pytest
-import rqlite_tx
 import rqlited
 from driver_fixtures import hosts
 
@@ -56,16 +55,9 @@ def test_program_that_rolls_back_or_only_closes_gets_no_warning(node, connect):
     assert node.query("SELECT * FROM t") == []
 
 
-@pytest.fixture(params=["rqlited", "rqlite_tx"])
-def connect_either(request, node, connect):
-    if request.param == "rqlited":
-        return lambda: connect(timeout=0)
-    return lambda: rqlite_tx.connect(host=node.host, port=node.http, busy_timeout=0)
-
-
-def test_environment_sets_transaction_temp(node, connect_either, monkeypatch):
+def test_environment_sets_transaction_temp(node, connect, monkeypatch):
     monkeypatch.setenv("RQLITE_TRANSACTION_TEMP", "1")
-    db = connect_either()
+    db = connect(timeout=0)
     for i in 1, 2, 3:
         for sql in "CREATE TEMP TABLE IF NOT EXISTS s(v)", f"INSERT INTO s VALUES ({i})", "INSERT INTO u SELECT v FROM s":
             db.execute(sql)
@@ -73,13 +65,13 @@ def test_environment_sets_transaction_temp(node, connect_either, monkeypatch):
     assert node.query("SELECT v FROM u") == [[1], [2], [3]]
 
 
-def test_environment_sets_concurrent(node, connect_either, monkeypatch):
+def test_environment_sets_concurrent(node, connect, monkeypatch):
     monkeypatch.setenv("RQLITE_CONCURRENT", "true")
-    first, second = connect_either(), connect_either()
+    first, second = connect(timeout=0), connect(timeout=0)
     first.execute("INSERT INTO t VALUES (1)")
     second.execute(LATER)
     second.commit()
     assert node.query("SELECT v FROM u") == [["later"]]
     monkeypatch.setenv("RQLITE_CONCURRENT", "perhaps")
-    with pytest.raises((rqlited.ProgrammingError, ValueError), match="invalid RQLITE_CONCURRENT"):
-        connect_either()
+    with pytest.raises(rqlited.ProgrammingError, match="invalid RQLITE_CONCURRENT"):
+        connect(timeout=0)

@@ -8,34 +8,34 @@ from pathlib import Path
 import pytest
 from conftest import ROOT
 from driver_fixtures import CHINOOK_OUTPUT, hosts, load_chinook
+from releases import LATEST
 
 SOURCE = Path(ROOT, "clients/python")
 CHECK = """
-import importlib.metadata, sys, sqlalchemy, rqlited, rqlite_tx
+import importlib.metadata, sys, sqlalchemy, rqlited
 assert rqlited.__file__.startswith(sys.prefix)
-assert {"LICENSE", "py.typed", "database_pb2.pyi"} <= {f.name for f in importlib.metadata.files("rqlite-tx")}
-for scheme in "rqlited", "rqlite+tx":
-    with sqlalchemy.create_engine(f"{scheme}://{sys.argv[1]}").begin() as connection:
-        print(connection.scalar(sqlalchemy.select(42)))
+assert {"LICENSE", "py.typed", "database_pb2.pyi"} <= {f.name for f in importlib.metadata.files("rqlited")}
+assert "keep_lease" not in vars(rqlited.Options([]))
+with sqlalchemy.create_engine(f"rqlited://{sys.argv[1]}").begin() as connection:
+    print(connection.scalar(sqlalchemy.select(42)))
 """
 
 
-@pytest.fixture(scope="module")
-def python(tmp_path_factory):
-    """An empty environment. The first test fills it with the declared dependencies."""
-    env = tmp_path_factory.mktemp("env")
-    subprocess.check_call([sys.executable, "-m", "venv", "--without-pip", env])
-    return env / "bin/python"
-
-
 @pytest.mark.soak
-@pytest.mark.parametrize("origin", ["wheel", "git"])
-def test_installed_package_has_both_clients(node, tmp_path, python, origin):
+@pytest.mark.parametrize("origin, release", [("wheel", "absent"), ("git", "absent"), ("wheel", "installed"), ("wheel", "uninstalled")])
+def test_the_installed_package_works(node, tmp_path, origin, release):
     def run(*command):
         return subprocess.check_output(command, cwd=tmp_path, text=True)
 
+    run(sys.executable, "-m", "venv", "--without-pip", "env")
+    python = tmp_path / "env/bin/python"
+    pip = sys.executable, "-m", "pip", "--python", python, "-q", "--disable-pip-version-check"
+    if release != "absent":
+        run("git", "-C", ROOT, "archive", "-o", tmp_path / "release.tar", f"{LATEST}:clients/python")
+        run(*pip, "install", "--no-compile", "release.tar")
+    if release == "uninstalled":
+        run(*pip, "uninstall", "-y", "rqlite-tx")
     copy = shutil.copytree(SOURCE, tmp_path / "repo/clients/python", ignore=shutil.ignore_patterns("build", "*.egg-info"))
-    pip = sys.executable, "-m", "pip", "-q", "--disable-pip-version-check"
     if origin == "wheel":
         run(*pip, "wheel", "--no-deps", copy)
         url = next(tmp_path.glob("*.whl")).as_uri()
@@ -43,9 +43,9 @@ def test_installed_package_has_both_clients(node, tmp_path, python, origin):
         for arguments in ["init", "-q"], ["add", "."], ["commit", "-qm", "test"]:
             run("git", "-C", "repo", "-c", "user.name=test", "-c", "user.email=test@example.invalid", *arguments)
         url = f"git+file://localhost{tmp_path}/repo#subdirectory=clients/python"
-    run(*pip, "--python", python, "uninstall", "-y", "rqlite-tx")
-    run(*pip, "--python", python, "install", "--no-compile", f"rqlite-tx[sqlalchemy] @ {url}")
-    assert run(python, "-c", CHECK, hosts(node.start())) == "42\n42\n"
+    run(*pip, "install", "--no-compile", f"rqlited[sqlalchemy] @ {url}")
+    assert run(python, "-c", CHECK, hosts(node.start())) == "42\n"
+    assert any(tmp_path.glob("env/lib/*/site-packages/pyrqlite")) == (release != "absent")
 
 
 def test_chinook_example(node):

@@ -1,4 +1,4 @@
-"""interrupt() and Ctrl-C in the Python clients."""
+"""interrupt() and Ctrl-C in the Python client."""
 import asyncio
 import signal
 import sys
@@ -6,14 +6,11 @@ import threading
 from contextlib import closing
 
 import pytest
-import rqlite_tx
 import rqlited
 import rqlited.aio
 from activity import CANCELLED, ENDLESS, ENDLESS_WRITE, SQLITE_INTERRUPT, background, cancel, listed, wait_listed
 from conftest import wait_until
 from driver_fixtures import hosts
-
-ERRORS = rqlited.OperationalError, rqlite_tx.OperationalError
 
 
 @pytest.fixture(autouse=True)
@@ -21,15 +18,15 @@ def table(node):
     node.start().execute("CREATE TABLE t(a)")
 
 
-@pytest.fixture(params=["rqlited", "rqlite_tx"])
-def db(request, node):
-    with closing(rqlited.connect(hosts(node)) if request.param == "rqlited" else rqlite_tx.connect(host=node.host, port=node.http)) as db:
+@pytest.fixture
+def db(node):
+    with closing(rqlited.connect(hosts(node))) as db:
         yield db
 
 
 def interrupt(node, db, sql):
     sent = background(lambda: wait_listed(node, sql) and db.interrupt())
-    with pytest.raises(ERRORS, match=CANCELLED):
+    with pytest.raises(rqlited.OperationalError, match=CANCELLED):
         db.execute(sql).fetchall()
     sent()
 
@@ -93,15 +90,15 @@ def test_cancelled_transaction_is_not_retried(node, db):
         attempts.append(db.execute("INSERT INTO t VALUES(1)"))
         cancel(node, wait_listed(node, "INSERT", "idle"))
         db.commit()
-    with pytest.raises(ERRORS, match="transaction cancelled"):
-        getattr(db, "transact", rqlite_tx.retry)(work)
+    with pytest.raises(rqlited.OperationalError, match="transaction cancelled"):
+        db.transact(work)
     assert (len(attempts), node.query("SELECT a FROM t")) == (1, [])
 
 
 def test_interrupt_between_requests_stops_a_script(node):
     with closing(rqlited.connect(hosts(node))) as db:
         db.set_trace_callback(lambda _: db.interrupt())
-        with pytest.raises(ERRORS, match=CANCELLED):
+        with pytest.raises(rqlited.OperationalError, match=CANCELLED):
             db.executescript("SELECT 1; INSERT INTO t VALUES(1)")
     assert node.query("SELECT a FROM t") == []
 
@@ -113,7 +110,7 @@ def test_asyncio_interrupt_spares_another_connection(node):
             for db, task, running in zip((a, b), tasks, (2, 1), strict=True):
                 await asyncio.to_thread(wait_until, lambda n=running: sum("cancelled" not in i for i in listed(node)) == n, "the reads")
                 await db.interrupt()
-                with pytest.raises(ERRORS) as caught:
+                with pytest.raises(rqlited.OperationalError) as caught:
                     await task
                 assert caught.value.sqlite_errorcode == SQLITE_INTERRUPT
     asyncio.run(main())
@@ -125,7 +122,7 @@ def test_interrupt_during_an_application_function_stops_the_statement(node, sql,
     with closing(rqlited.connect(hosts(node))) as db:
         db.create_function("f", 1, lambda a: calls.append(a) or db.interrupt())
         db.execute("INSERT INTO t VALUES(1), (2)")
-        with pytest.raises(ERRORS, match=CANCELLED):
+        with pytest.raises(rqlited.OperationalError, match=CANCELLED):
             db.execute(sql).fetchall()
         assert (calls, db.in_transaction, db.execute("SELECT a FROM t").fetchall()) == ([1], bool(rows), rows)
 

@@ -202,5 +202,5 @@ def test_ordinary_calls_of_a_client_keep_their_results_and_stored_values(transcr
     released = run(previous_release, LATEST)
     assert "fiona" in released["stored: people", 1]
     assert_same(released, run(RQLITED, LATEST), "the released client")
-    if client != "grpc":  # whose current stubs may have further fields
+    if client not in ("grpc", "rqlite_tx"):  # the current stubs may have further fields, and only the release has rqlite_tx
         assert_same(released, run(RQLITED, None), "the current client")

@@ -44,9 +44,6 @@ def exclusion(client, statements, expected, earlier, before_main):
         return "CREATE TEMP replaces an object of an earlier transaction, on which released programs rely"
     if client == "shell" and expected.error and any(sql.startswith(("BEGIN", "SAVEPOINT")) for sql in statements[1:]):
         return "if an error skips BEGIN, the shell skips that transaction instead of running it in autocommit"
-    if client == "rqlite_tx" and ("no transaction is active" in expected.error or
-                                  ("FOREIGN KEY" in expected.error and {"COMMIT", "END"} & set(statements))):
-        return "its COMMIT and ROLLBACK are DB-API's methods, which need no transaction and always end one"
     return None
 
 
@@ -65,9 +62,8 @@ def exclusion_for_heartbeats(statements, other_has_lock):
 
 
 def matches(expected, actual):
-    kind = sqlite3.IntegrityError if expected.code & 0xFF in (sqlite3.SQLITE_CONSTRAINT, sqlite3.SQLITE_MISMATCH) else sqlite3.OperationalError
     return (bool(actual.error) == bool(expected.error) and expected.error in actual.error and actual.rows in (None, expected.rows)
-            and actual.code in (None, expected.code, kind) and actual.autocommit in (None, expected.autocommit))
+            and actual.code in (None, expected.code) and actual.autocommit in (None, expected.autocommit))
 
 
 class Pair:
@@ -194,7 +190,7 @@ def test_results_under_rqlite_run_equal_sqlites(app, monkeypatch, sqlite_program
 
 
 @pytest.mark.soak
-@pytest.mark.exhaustive("rqlite_tx")
+@pytest.mark.exhaustive("rqlited")
 def test_after_a_leader_kill_a_statement_gives_sqlites_result_or_an_error(comparison, brisk, cluster):
     nodes = list(cluster.start(3).alive())
     for seed, rng in comparison.seeds(max(1, ROUNDS // 8)):

@@ -10,8 +10,8 @@ from test_write_order import burst
 from write_backlog import COSTLY, SMALL, Backlog
 
 
-@pytest.mark.soak("rqlited", "go")
-@pytest.mark.parametrize("client", ["rqlited", "rqlite_tx", "go"])
+@pytest.mark.soak("go")
+@pytest.mark.parametrize("client", ["rqlited", "go"])
 def test_a_skipped_write_is_retried(node, directory, client):
     boom, connect = Boom(directory), connector(client, directory)
     node.start(*boom.flags)

@@ -6,26 +6,20 @@ Each program of clients/ is called in two ways:
                                    "rows <table> <n>" for each, and "name <artist 90>"
     PROGRAM write HOSTS            writes 0, 1, 2, ... into the table acked, retrying each until it is acknowledged,
                                    and prints it then; until it is ended
-
-At the end: pyrqlite and SQLAlchemy with transactions, through our adapter (clients/python).
 """
 import json
 import os
-import re
 import sqlite3
 import subprocess
-import tarfile
-import xml.etree.ElementTree
 
 import pytest
 
 import toolbox
-from conftest import E2E, PATIENCE, ROOT, Cluster, die_with_us, shared_data, wait_until
+from conftest import E2E, Cluster, die_with_us, shared_data, wait_until
 
 CLIENTS = os.path.join(E2E, "clients")
 TABLES = ("Genre", "Artist", "Album", "Track")
 SQLALCHEMY = ("SQLAlchemy==2.0.36", "sqlalchemy-rqlite==2.0", "pyrqlite==2.2.3")
-WITH_ADAPTER = dict(os.environ, PYTHONPATH=os.pathsep.join([os.path.join(ROOT, "clients", "python"), CLIENTS]))
 
 
 def pyrqlite():
@@ -118,68 +112,3 @@ def test_a_client_goes_on_through_a_failover(program, make_node, directory):
     # outcome the others cannot know, may be missing.
     missing = set(written) - there
     assert len(missing) <= 1, sorted(missing)
-
-
-@pytest.mark.soak
-def test_sessions_of_sqlalchemy_are_transactions(node):
-    command = [toolbox.python_with("sqlalchemy", *SQLALCHEMY), os.path.join(CLIENTS, "with_transactions.py")]
-    node.start("-fk")
-    with subprocess.Popen([*command, hosts([node])], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=WITH_ADAPTER,
-                          text=True, preexec_fn=die_with_us) as client:
-        assert client.stdout.readline() == "restart\n"
-        node.restart()
-        client.communicate("\n", timeout=PATIENCE)
-    assert client.returncode == 0
-    assert node.get("/status?key=store.transactions").json["open"] == 0
-
-
-THEIR_FILES = ("test/orm/test_session.py", "test/orm/test_transaction.py", "test/engine/test_transaction.py")
-# Their tests that are skipped or fail, by the reason.  All others have to pass, and these must not.
-EXCLUDED = {
-    "SQLite has no sequences": [
-        "ExecutionTest.test_sequence_execute[%s-%s]" % (a, b) for a in (False, True) for b in (False, True)],
-    "SQLite has no commit in two phases": [
-        "ResetAgentTest.test_reset_via_agent_begin_twophase",
-        "ResetAgentTest.test_reset_via_agent_begin_twophase_commit",
-        "ResetAgentTest.test_reset_via_agent_begin_twophase_rollback",
-        "SessionTransactionTest.test_twophase",
-        "TransactionTest.test_multiple_two_phase",
-        "TransactionTest.test_reset_rollback_two_phase_no_rollback",
-        "TransactionTest.test_two_phase_recover[commit]",
-        "TransactionTest.test_two_phase_recover[not_commit]",
-        "TransactionTest.test_two_phase_transaction",
-        "TwoPhaseTest.test_rollback_on_prepare"],
-    "they need a second isolation level beside AUTOCOMMIT, and every transaction is serializable": [
-        "IsolationLevelTest.test_connection_invalidated",
-        "IsolationLevelTest.test_engine_param_stays",
-        "IsolationLevelTest.test_exception_in_transaction",
-        "IsolationLevelTest.test_isolation_level_accessors_connection_option_modified",
-        "IsolationLevelTest.test_per_connection",
-        "IsolationLevelTest.test_per_engine",
-        "IsolationLevelTest.test_per_option_engine",
-        "IsolationLevelTest.test_per_statement_bzzt",
-        "IsolationLevelTest.test_reset_level",
-        "IsolationLevelTest.test_reset_level_with_setting"],
-}
-
-
-@pytest.mark.soak
-def test_sqlalchemy_passes_its_own_tests(node, directory):
-    python = toolbox.python_with("sqlalchemy-suite", *SQLALCHEMY, "pytest==8.3.3")
-    with tarfile.open(toolbox.python_source("sqlalchemy-source", python, SQLALCHEMY[0])) as source:
-        source.extractall(directory)
-        tree = os.path.join(directory, source.getnames()[0].split("/")[0])
-    with open(os.path.join(tree, "test.cfg"), "w", encoding="ascii") as f:
-        f.write("[sqla_testing]\nrequirement_cls = sqlalchemy_suite:Requirements\n")
-    node.start()
-    done = subprocess.run([python, "-m", "pytest", "-q", "--tb=short", "--junitxml=report.xml", "-p", "rqlite_tx.dialect",
-                           "--dburi", "rqlite+tx://%s/" % hosts([node]), *THEIR_FILES], cwd=tree, env=WITH_ADAPTER,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=1200, check=False, text=True)
-    assert done.returncode in (0, 1), done.stdout[-10000:]
-    cases = list(xml.etree.ElementTree.parse(os.path.join(tree, "report.xml")).iter("testcase"))
-    not_passed = ["%s.%s" % (re.sub(r".*\.|_sqlite.*", "", case.get("classname")), case.get("name"))
-                  for case in cases if any(part.tag in ("skipped", "failure", "error") for part in case)]
-    assert sorted(not_passed) == sorted(name for names in EXCLUDED.values() for name in names), done.stdout[-20000:]
-    assert len(cases) == 522
-    counted = node.get("/status?key=store.transactions").json
-    assert counted["committed"] > 500 and counted["rolled_back"] > 100, counted  # it was this node that they tested

@@ -2,13 +2,8 @@
 import os
 import random
 import sqlite3
-import subprocess
 
 import pytest
-
-import toolbox
-from conftest import PATIENCE
-from test_clients import CLIENTS, SQLALCHEMY, WITH_ADAPTER
 
 SWITCHES = ("foreign_keys", "defer_foreign_keys", "recursive_triggers", "ignore_check_constraints",
             "case_sensitive_like", "reverse_unordered_selects", "legacy_alter_table", "automatic_index")
@@ -251,13 +246,3 @@ def test_a_large_temp_table_ends_with_its_transaction(running):
            " SELECT i, zeroblob(1000) FROM n", "CREATE TABLE t AS SELECT count(*) FROM big", "COMMIT")
     assert db("SELECT * FROM t") == [[8000]]
     assert db("DELETE FROM big") == "no such table: big"
-
-
-@pytest.mark.soak
-def test_alembic_and_sqlite3_programs_match_sqlite_on_three_nodes(cluster):
-    python = toolbox.python_with("alembic", *SQLALCHEMY, "alembic==1.14.0")
-    port = cluster.start(3, "-fk").follower().http
-    subprocess.run([python, os.path.join(CLIENTS, "with_migrations.py"), str(port)], env=WITH_ADAPTER, check=True,
-                   timeout=4 * PATIENCE)
-    assert cluster.wait_same("SELECT author FROM book") == [[2]]
-    assert_no_divergence(cluster)
