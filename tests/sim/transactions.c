@@ -205,7 +205,7 @@ static void read_answered(struct sim *w, const struct call *c)
     } else if (!code) {
         t->read[t->n_read++] = odd ? 1 : c->rows.values[0];
         t->ticket = c->rows.id;
-        if (t->ticket && c->query.heartbeat)
+        if (t->ticket && c->query.heartbeat && !c->query.never_replays)
             replays_check_acknowledged(c->host, c->term, c->since_ms);
         memcpy(t->names[c->step + 1], c->q.tx, REQUEST_TX_MAX);
         go_to(w, t, c->step + 1);
