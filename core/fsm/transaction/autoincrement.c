@@ -88,7 +88,7 @@ enum err autoincrement_prepare(struct visit *v)
     for (const struct db_stmt *s = first; s < first + v->o.n; s++) {
         const char *at = s->sql, *end = at + s->sql_len;
 
-        if (order_repeats_sql(v->req, s)) continue;
+        if (order_repeats_sql(v->req, s) || !strcasestr(at, "into")) continue;
         for (size_t len; (len = sql_next_statement(&at, end)); at += len) {
             const char *table = autoincrement_target(v, at, len);
 

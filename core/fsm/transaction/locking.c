@@ -171,14 +171,14 @@ enum err locking_begin_at_hint(struct visit *v)
     struct transaction *t = v->t;
     const Rqlite__QueryRequest *q = v->c->request;
 
-    /* A writer has its turn, but must not be given a row that it has asked to avoid. */
-    const bool writes = transaction_holds_lease(t) || private_has_written(t->db);
-
     /* rqlite-run, which orders rowids, relies on its snapshot and on the lease. */
-    if (v->o.end != ORDER_GOES_ON ||
-        !locking_has_hint(v, writes ? SQL_NOWAIT : SQL_FOR_UPDATE) ||
+    if (v->o.end != ORDER_GOES_ON || !locking_has_hint(v, SQL_FOR_UPDATE) ||
         (v->o.how & HOW_READS_ONLY) || v->req->describes || q->snapshot_index ||
         q->keep_snapshot || q->ordered_rowids)
+        return ERR_OK;
+    /* A writer has its turn, but must not be given a row that it has asked to avoid. */
+    if ((transaction_holds_lease(t) || private_has_written(t->db)) &&
+        !locking_has_hint(v, SQL_NOWAIT))
         return ERR_OK;
     enum err e = locking_begin(v);
 
