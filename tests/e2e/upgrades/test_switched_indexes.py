@@ -86,10 +86,12 @@ def test_the_switch_rebuilds_the_wrong_indexes_and_no_others(node, mode):
         "CREATE TABLE w(k PRIMARY KEY, active) WITHOUT ROWID", "CREATE INDEX still_right_too ON w(k) WHERE active",
         "CREATE TABLE x AS SELECT 1", "ALTER TABLE x ADD price TEXT DEFAULT 1.50", "CREATE INDEX by_default ON x(price)",
         "CREATE TABLE v AS SELECT 'inf' AS flag", "CREATE INDEX now_false ON v(flag) WHERE NOT flag",
+        "CREATE TABLE y(k PRIMARY KEY, a, b) WITHOUT ROWID", "INSERT INTO y VALUES(1, 'inf', 0), (2, 1, 'inf')",
+        "CREATE INDEX same_count ON y(k) WHERE a AND NOT b", "INSERT INTO w VALUES(1, 1), (2, 0), (3, '1')",
         "CREATE TABLE u(d, day AS (date(d)))", "INSERT INTO u SELECT d FROM t", "CREATE INDEX through_column ON u(d) WHERE day > '2026-01-01'")
     wait_switched(release(node))
     rebuilt = node.log().partition("or on extensions: ")[2].splitlines()[0]
-    assert set(rebuilt.split(", ")) >= {"by_day", "too_many", "too_few", "through_column", "now_false", "by_default"} and "still_right" not in rebuilt
+    assert set(rebuilt.split(", ")) >= {"by_day", "too_many", "too_few", "through_column", "now_false", "by_default", "same_count"} and "still_right" not in rebuilt
     assert node.query("PRAGMA integrity_check") == [["ok"]]
     assert extra_entries(node, "too_many", too_many) == 0
     assert extra_entries(node, "in_list", "name IN ('ann' COLLATE NOCASE, 'x')") == 0
