@@ -149,6 +149,7 @@ static uint64_t space_besides(const struct space *s, uint64_t least)
 /* As much of what is wanted as leaves enough to write. */
 static void space_keep_reserve(struct space *s, uint64_t all)
 {
+    enum { ROUTINE_SNAPSHOT_BYTES = 64 << 20 };
     uint64_t least = space_reserve_bytes(all), wanted = least + space_besides(s, least),
              have = atomic_load(&s->reserved) ? s->reserve : 0,
              enough = space_low_bytes(all), spare;
@@ -157,8 +158,12 @@ static void space_keep_reserve(struct space *s, uint64_t all)
     spare = s->free_bytes > enough ? s->free_bytes - enough : 0;
     if (wanted > have + spare) wanted = have + spare;
     if (wanted < least || wanted == have) return;
-    /* Truncating would wait for the disk, so the file is replaced where space allows. */
-    if (wanted < have && reclaim_is_deferred(have, s->free_bytes)) (void)space_give(s);
+    if (wanted < have && reclaim_is_deferred(have, s->free_bytes)) {
+        /* Steady writes need as much again soon, and freed blocks keep the disk busy. */
+        if (have <= least + ROUTINE_SNAPSHOT_BYTES) return;
+        /* Truncating would wait for the disk, so the file is replaced. */
+        (void)space_give(s);
+    }
     if (wanted < have || wanted - have > least / 4 || wanted == least)
         space_set_reserve(s, wanted);
 }

@@ -90,6 +90,35 @@ static void limit_files(uint64_t bytes)
 }
 
 /* A refusal says that, for much may be left. */
+static uint64_t reserve_for(struct space *s, uint64_t snapshot_bytes)
+{
+    bool changed;
+
+    s->snapshot_bytes = snapshot_bytes;
+    (void)space_low(s, s->look_ms, &changed);
+    return s->reserve;
+}
+
+static void only_a_large_reserve_shrinks_on_an_ample_disk(void **state)
+{
+    char dir[] = "space-XXXXXX";
+    struct space s;
+
+    (void)state;
+    assert_non_null(mkdtemp(dir));
+    space_init(&s, dir, NULL);
+    const uint64_t least = reserve_for(&s, 0), routine = reserve_for(&s, 64 * MB);
+    const uint64_t kept = reserve_for(&s, 0), large = reserve_for(&s, 100 * MB);
+    const uint64_t shrunk = reserve_for(&s, 0);
+
+    (void)space_give(&s);
+    assert_int_equal(rmdir(dir), 0);
+    if (s.free_bytes < 2000 * MB) skip();
+    assert_true(least < routine && routine < large);
+    assert_int_equal(kept, routine);
+    assert_int_equal(shrunk, least);
+}
+
 static void what_the_next_snapshot_needs_is_set_aside(void **state)
 {
     struct space s;
@@ -200,6 +229,7 @@ int main(void)
         cmocka_unit_test(a_small_disk_may_be_filled_further),
         cmocka_unit_test(a_disk_that_cannot_be_asked_is_not_low),
         cmocka_unit_test(it_is_asked_once_a_second),
+        cmocka_unit_test(only_a_large_reserve_shrinks_on_an_ample_disk),
         cmocka_unit_test(what_the_next_snapshot_needs_is_set_aside),
         cmocka_unit_test(what_is_unused_inside_the_database_is_room),
         cmocka_unit_test(growth_beyond_the_margin_is_measured_at_once),
