@@ -8,9 +8,9 @@
 static bool refused_is_of_sqlite3(const char *name)
 {
     static const char *const NAMES[] = {
-        "generate_series", "fsdir",    "dbstat",      "sqlite_dbpage", "sqlite_dbdata",
-        "sqlite_dbptr",    "bytecode", "tables_used", "sqlite_stmt",   "sqlite_memstat",
-        "completion",      "zipfile",  "pragma_",     "vfsstat",       "wholenumber"};
+        "fsdir",    "dbstat",      "sqlite_dbpage", "sqlite_dbdata",  "sqlite_dbptr",
+        "bytecode", "tables_used", "sqlite_stmt",   "sqlite_memstat", "completion",
+        "zipfile",  "pragma_",     "vfsstat",       "wholenumber"};
 
     name += strncmp(name, "main.", 5) == 0 ? 5 : 0;
     for (size_t i = 0; i < sizeof NAMES / sizeof *NAMES; i++)

@@ -22,7 +22,7 @@ DIST_HEADERS  := libprotobuf-c-dev libevent-dev libnghttp2-dev libjansson-dev li
 dist: dist-binary dist-source ## build the archive for ARCH (amd64 or arm64), the source archive and checksums in build/dist
 	@cd $(DIST) && sha256sum rqlited-$(VERSION)-*.tar.gz > SHA256SUMS
 
-dist-source: sqlite-source $(FROZEN_ALL:%=build/frozen/%/sqlite/sqlite3.c)
+dist-source: build/sqlite/misc.found $(FROZEN_ALL:%=build/frozen/%/sqlite/sqlite3.c)
 	$(call say,TAR,$(DIST)/rqlited-$(VERSION)-source.tar.gz)bash deploy/build/pack-source $(DIST) rqlited-$(VERSION) $(COMMIT) $(SQLITE_SRC)
 
 dist-possible:

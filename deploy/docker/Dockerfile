@@ -25,7 +25,7 @@ RUN export SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1 | sort | xargs)" \
     && make build/frozen/3.53.4/sqlite/sqlite3.c && make -j"$(nproc)" frozen
 
 COPY core/base/bytes.h core/base/sip.h core/base/
-COPY core/db/sql/access.h core/db/sql/avoid.h core/db/sql/cache_growth.h core/db/sql/collect.h core/db/sql/descriptor.h core/db/sql/drop.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/footprint.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/scan_hint.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/vector.h core/db/sql/weight.h core/db/sql/
+COPY core/db/sql/access.h core/db/sql/avoid.h core/db/sql/cache_growth.h core/db/sql/collect.h core/db/sql/descriptor.h core/db/sql/drop.h core/db/sql/extension.h core/db/sql/figures.h core/db/sql/footprint.h core/db/sql/local_time.h core/db/sql/meter.h core/db/sql/program.h core/db/sql/sources.h core/db/sql/row_hash.h core/db/sql/rules.h core/db/sql/scan_hint.h core/db/sql/stmt.h core/db/sql/steps.h core/db/sql/tapped.h core/db/sql/temp_source.h core/db/sql/builtins.h core/db/sql/weight.h core/db/sql/
 COPY core/db/sql/sqlite core/db/sql/sqlite
 RUN make sqlite SQLITE_SRC="$(find /sqlite -mindepth 1 -maxdepth 1 | sort | xargs)"
 COPY deploy/docker/make-extensions deploy/docker/get-extensions deploy/docker/extensions.txt deploy/docker/

@@ -175,7 +175,7 @@ def test_pandas_round_trip(engine, node, direct):
 
 
 def test_regexp_match_works_unless_the_program_has_its_own_function(engine):
-    matches = sa.select(*(sa.literal(text, sa.String).regexp_match("^a") for text in ("abc", "cba", None)))
+    matches = sa.select(*(sa.literal(text, sa.String).regexp_match("(?i)^A") for text in ("abc", "cba", None)))
     with engine.connect() as connection:
         assert connection.execute(matches).one() == (True, False, None)
     engine.dispose()

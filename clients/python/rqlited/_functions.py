@@ -65,6 +65,9 @@ class Functions:
         self._remote = remote
         self._registered: dict[str, dict[int, _Function]] = {}  # by name and number of arguments
 
+    def __contains__(self, name: str) -> bool:
+        return name in self._registered
+
     async def register(self, name: str, count: int, call: Callable[..., Any] | None, deterministic: bool) -> None:
         if not isinstance(name, str) or not isinstance(count, int):
             raise TypeError("create_function() takes a name and a number of arguments")

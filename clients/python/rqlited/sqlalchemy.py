@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from typing import Any
 
 from sqlalchemy import __version__, event, exc, pool, util
@@ -54,15 +55,14 @@ def _regexp(pattern: str, text: str | None) -> bool | None:
     return None if text is None else bool(re.search(pattern, text))
 
 
-def _with_regexp(cursor: rqlited.Cursor, execute: Callable[..., object], *arguments: Any) -> None:
-    """Register REGEXP only when a statement has failed without it, so that the program's or an extension's function wins."""
-    try:
-        execute(*arguments)
-    except rqlited.OperationalError as error:
-        if str(error).lower() != "no such function: regexp":
-            raise
-        cursor.connection.create_function("regexp", 2, _regexp, deterministic=True)
-        execute(*arguments)
+def _provide_regexp(cursor: Any, statement: str) -> None:
+    """REGEXP means Python's, as with sqlite3, unless the program or an extension defines it."""
+    if "regexp" not in statement.lower() or "regexp" not in _sql.scan(statement).calls:
+        return
+    connection = getattr(cursor.connection, "driver_connection", cursor.connection)
+    if "regexp" not in (connection._session.functions or ()):
+        with suppress(rqlited.NotSupportedError):
+            cursor.connection.create_function("regexp", 2, _regexp, deterministic=True)
 
 
 class Dialect(SQLiteDialect):
@@ -118,13 +118,16 @@ class Dialect(SQLiteDialect):
         return [row for row in rows if row[1] not in vectors] if vectors else rows
 
     def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
-        _with_regexp(cursor, cursor.execute, statement, parameters)
+        _provide_regexp(cursor, statement)
+        cursor.execute(statement, parameters)
 
     def do_execute_no_params(self, cursor: Any, statement: str, context: Any = None) -> None:
-        _with_regexp(cursor, cursor.execute, statement)
+        _provide_regexp(cursor, statement)
+        cursor.execute(statement)
 
     def do_executemany(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
-        _with_regexp(cursor, cursor.executemany, statement, parameters)
+        _provide_regexp(cursor, statement)
+        cursor.executemany(statement, parameters)
 
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         return rqlited.sqlite_version_info

@@ -719,7 +719,7 @@ ONLY_SQLITE = [
     ".mode tcl\n.output copy.sql\nSELECT * FROM t;\n.output",
     ".import short.csv archive", ".import nosuch.csv archive", ".read nosuch.sql", ".backup nosuch/copy.db", ".headers perhaps", ".bail perhaps",
     ".system cp a b", "INSERT INTO archive SELECT a, sqlite_version() FROM t;", "INSERT INTO archive SELECT a, sqlite_version() FROM t",
-    "INSERT INTO archive SELECT a, b FROM t WHERE b IS NOT ?;", "INSERT INTO archive SELECT t.* FROM t, generate_series(1,1);",
+    "INSERT INTO archive SELECT a, b FROM t WHERE b IS NOT ?;",
     "INSERT INTO archive SELECT t.* FROM t, main.fsdir('.');", "INSERT INTO archive SELECT a, b FROM t WHERE b NOT LIKE hex(zeroblob(25001));",
     "INSERT INTO archive SELECT a, readfile('x') FROM t;", "VACUUM INTO 'copy.db';", "INSERT INTO archive SELECT a, 'Z\udcfcrich' FROM t;",
     "BEGIN;\nINSERT INTO archive SELECT a, b FROM t;\nSELECT bad;\nCOMMIT;",

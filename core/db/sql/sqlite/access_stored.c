@@ -7,8 +7,8 @@
 /* Not by the registered modules alone, because some are registered at their first use. */
 static bool access_is_table_function(sqlite3 *db, const char *name)
 {
-    static const char *const late[] = {"json_each", "json_tree", "jsonb_each",
-                                       "jsonb_tree", "vector_top_k"};
+    static const char *const late[] = {"json_each",  "json_tree",    "jsonb_each",
+                                       "jsonb_tree", "vector_top_k", "generate_series"};
     const Module *module = sqlite3HashFind(&db->aModule, name);
 
     if (plain_sqlite3_strnicmp(name, "pragma_", 7) == 0) return pragmaLocate(name + 7);

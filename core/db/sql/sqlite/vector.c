@@ -1,10 +1,6 @@
 /* SPDX-License-Identifier: MIT */
-#include "core/db/sql/vector.h"
 /*
  * libSQL's vector values and their functions [vectors#functions].
- *
- * The functions are not registered: they are found only where SQLite has found none. So those
- * of an extension or an application take precedence, and older entries see no trace of them.
  */
 
 enum { VECTOR_DIMENSIONS_MAX = 65536, VECTOR_NUMBER_MAX = 400 };
@@ -259,41 +255,4 @@ static void vector_refuse_type(sqlite3_context *context, int argc, sqlite3_value
     (void)argc, (void)argv;
     vector_finish(context, &v,
                   vector_fail(&v, "%s()" VECTOR_ONLY_FLOAT32, context->pFunc->zName));
-}
-
-/* Replaces SQLite's lookup. A stored schema is parsed alike on all connections, and neither an
- * application's function nor a wrong number of arguments makes it unreadable. */
-FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int argc, u8 encoding,
-                             u8 creates)
-{
-    enum { ANY_ARITY = -2 };
-    static FuncDef functions[] = {
-        FUNCTION(vector, 1, 0, 0, vector_to_blob),
-        FUNCTION(vector32, 1, 0, 0, vector_to_blob),
-        FUNCTION(vector_extract, 1, 0, 0, vector_to_text),
-        FUNCTION(vector_distance_cos, 2, VECTOR_COSINE, 0, vector_distance),
-        FUNCTION(vector_distance_l2, 2, VECTOR_L2, 0, vector_distance),
-        FUNCTION(libsql_vector_idx, -1, 0, 0, vector_check_key),
-        FUNCTION(vector64, 1, 0, 0, vector_refuse_type),
-        FUNCTION(vector16, 1, 0, 0, vector_refuse_type),
-        FUNCTION(vectorb16, 1, 0, 0, vector_refuse_type),
-        FUNCTION(vector8, 1, 0, 0, vector_refuse_type),
-        FUNCTION(vector1bit, 1, 0, 0, vector_refuse_type),
-    };
-    FuncDef *found = plain_sqlite3FindFunction(db, name, argc, encoding, creates);
-
-    if (creates) return found;
-    if (found && !(db->init.busy && (found->funcFlags & SQLITE_FUNC_DIRECT)))
-        return found;
-    if (db->init.busy ? argc == ANY_ARITY : db->hides_vectors) return found;
-    for (FuncDef *f = functions; f < functions + ArraySize(functions); f++)
-        if ((f->nArg == argc || f->nArg < 0 || argc == ANY_ARITY) &&
-            plain_sqlite3StrICmp(f->zName, name) == 0)
-            return f;
-    return found;
-}
-
-void vector_disable(sqlite3 *db)
-{
-    db->hides_vectors = 1;
 }

@@ -444,23 +444,14 @@ static int vector_search_rowid(sqlite3_vtab_cursor *cursor, sqlite3_int64 *out)
     return SQLITE_OK;
 }
 
-/* For each name that is not a table's, with the module of that name, if any. */
-static Module *vector_search_find_module(sqlite3 *db, const char *name, Module *found)
-{
-    static const char own_name[] = "vector_top_k";
-    static const sqlite3_module module = {.xConnect = vector_search_connect,
-                                          .xBestIndex = vector_search_plan,
-                                          .xDisconnect = vector_search_disconnect,
-                                          .xOpen = vector_search_open,
-                                          .xClose = vector_search_close,
-                                          .xFilter = vector_search_filter,
-                                          .xNext = vector_search_next,
-                                          .xEof = vector_search_eof,
-                                          .xColumn = vector_search_column,
-                                          .xRowid = vector_search_rowid};
-
-    if (found ? found->pModule != &module : plain_sqlite3StrICmp(name, own_name) != 0)
-        return found;
-    if (db->hides_vectors) return NULL;
-    return found ? found : sqlite3VtabCreateModule(db, own_name, &module, NULL, NULL);
-}
+static const sqlite3_module vector_search_module = {.xConnect = vector_search_connect,
+                                                    .xBestIndex = vector_search_plan,
+                                                    .xDisconnect =
+                                                        vector_search_disconnect,
+                                                    .xOpen = vector_search_open,
+                                                    .xClose = vector_search_close,
+                                                    .xFilter = vector_search_filter,
+                                                    .xNext = vector_search_next,
+                                                    .xEof = vector_search_eof,
+                                                    .xColumn = vector_search_column,
+                                                    .xRowid = vector_search_rowid};
