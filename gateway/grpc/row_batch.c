@@ -184,6 +184,7 @@ static void batch_on_failed(struct row_sink *sink, bool read_side, const char *t
     struct row_batch *b = (struct row_batch *)sink;
 
     (void)read_side;
+    b->statement_failed = true;
     if (len > ERROR_BYTES) len = ERROR_BYTES;
     (void)batch_make_room(b, len);
     batch_open_result(b);

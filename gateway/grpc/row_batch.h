@@ -38,6 +38,7 @@ struct row_batch {
     struct why failure; /* of the request as a whole, with the next two */
     int sqlite_code;
     bool undone;
+    bool statement_failed;
 };
 
 void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed);

@@ -43,8 +43,8 @@ static void grpc_sql_done(struct grpc_call *c)
     struct sql_request *s = c->state;
     const struct why *why = &s->base.why;
 
-    slow_log(c->x, &s->base, s->message.statements, s->message.n_statements,
-             s->batch.rows);
+    slow_log_outcome(c->x, &s->base, s->message.statements, s->message.n_statements,
+                     s->batch.rows, s->batch.statement_failed);
     if (s->base.kind == REQUEST_EXECUTE) blob_unref(s->execute.request);
     if (why->code) {
         bool rolled_back = s->base.kind == REQUEST_TRANSACT && why->code == ERR_TOO_BIG;

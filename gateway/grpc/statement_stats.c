@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 /* Cluster.Statements and Cluster.ResetStatements. */
 #include "core/db/stats/stats.h"
+#include "core/fsm/request/activity.h"
 #include "gateway/grpc/encode.h"
 #include "gateway/grpc/methods.h"
 #include "proto/grpc/cluster.pb-c.h"
@@ -36,6 +37,7 @@ void grpc_statement_stats(struct grpc_call *c)
     }
     size_t frame = grpc_frame_open(&out);
 
+    if (activity_is_limited(c->x->grants)) report.n = 0;
     for (size_t i = 0; i < report.n; i++)
         grpc_put_statement_stats(&out, &report.statements[i]);
     grpc_put_number(&out, RESPONSE_ENABLED, stats != NULL);

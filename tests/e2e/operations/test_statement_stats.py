@@ -173,6 +173,16 @@ def test_grpc_lists_and_resets(node):
     assert stats(node) == {}
 
 
+def test_a_limited_user_gets_no_statements_over_grpc(node, directory):
+    users = Path(directory, "users.json")
+    users.write_text(json.dumps([{"username": "*", "perms": ["ready", "status"]}, {"username": "app", "password": "pw", "perms": ["all"]},
+                                 {"username": "ana", "password": "pw", "perms": ["query:orders"]}]))
+    node.login = "app:pw"
+    node.start("-auth", str(users)).execute("CREATE TABLE secret(x)")
+    assert [b"secret" in call(node, "rqlite.v1.Cluster/Statements", b"", "authorization: " + basic(login))
+            for login in ("app:pw", "ana:pw")] == [True, False]
+
+
 def test_permission_and_flag(node, directory):
     users = Path(directory, "users.json")
     users.write_text(json.dumps([{"username": "*", "perms": ["ready", "query", "execute"]},
