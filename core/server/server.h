@@ -63,6 +63,8 @@ struct server {
     struct backend backend;
     struct gateway *gateway;
     struct node *node;
+    _Atomic(struct node *) users_node; /* the same, once other threads may use it */
+    uint64_t users_opened_ms;
     struct router *router;     /* the node among others */
     struct uploader *uploader; /* NULL without -auto-backup */
     struct restorer *restorer; /* NULL without -auto-restore */
@@ -156,6 +158,10 @@ void server_pass_port(const struct server *s);
 bool server_close(struct server *s);
 
 /* --- for the files of this module ------------------------------------------------- */
+
+/* users.c. The first is called once there is s->auth, and the second once there is s->node. */
+void server_expect_users(struct server *s);
+void server_offer_users(struct server *s);
 
 /* Running requests end, within limits; safe to call twice. */
 void server_stop_http(struct server *s);

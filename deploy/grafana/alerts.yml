@@ -70,6 +70,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clocks of {{ $labels.job }} disagree; store.health in /status names the nodes."
+      - alert: RqliteUsersDiffer
+        expr: max by (namespace, job) (rqlite_cluster_other_users) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The users files of {{ $labels.job }} differ; store.health in /status names the nodes."
       - alert: RqliteCertificateExpiresSoon
         # Unless all that expire so soon are short-lived, and have over a quarter of their lifetime left.
         expr: >-

@@ -549,6 +549,80 @@ paths:
         '404': {$ref: '#/components/responses/NoSuchMember'}
         '503': {$ref: '#/components/responses/Unavailable'}
         default: {$ref: '#/components/responses/MembershipFailed'}
+  /users:
+    parameters:
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    get:
+      operationId: listUsers
+      summary: List the users that the cluster keeps, with their password hashes
+      x-permissions: [all]
+      responses:
+        '200':
+          description: The users, as in a users file.
+          content:
+            application/json:
+              schema: {type: array, items: {$ref: '#/components/schemas/User'}}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '409': {$ref: '#/components/responses/UsersFailed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/UsersFailed'}
+  /users/{name}:
+    parameters:
+    - {name: name, in: path, required: true, schema: {type: string}}
+    - {$ref: '#/components/parameters/timeout'}
+    - {$ref: '#/components/parameters/retries'}
+    - {$ref: '#/components/parameters/redirect'}
+    put:
+      operationId: putUser
+      summary: Add or change a user
+      x-permissions: [all]
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                perms: {type: array, items: {type: string}, description: Replaces the permissions.}
+                grant: {type: array, items: {type: string}, description: Adds permissions.}
+                revoke: {type: array, items: {type: string}, description: Removes permissions.}
+                expires: {type: [string, 'null'], description: A duration or a time; null for never.}
+                new_password: {type: boolean, description: Generate a new password.}
+                password: {type: string, description: A crypt(3) hash to use instead.}
+                exists: {type: boolean, description: Fail unless the user does or does not exist.}
+                username: {type: string, description: Must equal the name in the path.}
+      responses:
+        '200':
+          description: The user. password is present only if one was generated, and is then in clear text.
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/User'}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '400': {$ref: '#/components/responses/UsersFailed'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/UsersFailed'}
+        '409': {$ref: '#/components/responses/UsersFailed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/UsersFailed'}
+    delete:
+      operationId: removeUser
+      summary: Remove a user
+      x-permissions: [all]
+      responses:
+        '200':
+          description: The user is removed.
+          content:
+            application/json:
+              schema: {type: object}
+        '301': {$ref: '#/components/responses/Redirect'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '404': {$ref: '#/components/responses/UsersFailed'}
+        '409': {$ref: '#/components/responses/UsersFailed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        default: {$ref: '#/components/responses/UsersFailed'}
   /join:
     post:
       operationId: join
@@ -1113,6 +1187,15 @@ components:
             type: object
             properties:
               error: {type: string}
+    UsersFailed:
+      description: Nothing was changed, unless the status is 500.
+      content:
+        application/json:
+          schema:
+            type: object
+            properties:
+              error: {type: string}
+        text/plain: {}
     NoSuchMember:
       description: No member has that ID.
       content:
@@ -1178,6 +1261,14 @@ components:
         application/json:
           schema: {$ref: '#/components/schemas/SqlResponse'}
   schemas:
+    User:
+      type: object
+      required: [username, perms]
+      properties:
+        username: {type: string}
+        password: {type: string}
+        perms: {type: array, items: {type: string}}
+        expires: {type: string, format: date-time}
     Samples:
       type: array
       items:

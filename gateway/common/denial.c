@@ -20,6 +20,7 @@ const char *denial_missing(struct http_exchange *x, uint32_t needed, bool one_su
     const char *text = NULL;
 
     if (auth_is_doubtful(x)) return NULL;
+    if (needed == AUTH_EVERYTHING) return auth_permission_name(AUTH_EVERYTHING);
     for (uint32_t left = needed & ~x->granted; left; left &= left - 1) {
         const char *name = denial_name(x, (enum auth_permission)(left & -left));
 

@@ -8,16 +8,16 @@
 #include "gateway/common/backend.h"
 #include "gateway/http/stream.h"
 
-#define BEAT_NS  UINT64_C(5000000000)
-#define SLICE_NS UINT64_C(1000000) /* of turns; then requests have theirs */
-enum { LEADERLESS_BEATS = 3 };
+#define TICK_NS  UINT64_C(1000000000) /* so that a revocation ends an idle stream, too */
+#define SLICE_NS UINT64_C(1000000)    /* of turns; then requests have theirs */
+enum { BEAT_TICKS = 5, LEADERLESS_TICKS = 15 };
 
 struct events_hub { /* of one thread, which it holds while its mail is on the way */
     struct gateway_thread *thread;
     struct router *router;
     struct list all, ready, waiting;
     struct gateway_timer *timer;
-    unsigned leaderless; /* beats in a row */
+    unsigned ticks, leaderless; /* the latter in a row */
     struct mail work, news, stop;
     bool works;   /* that mail is on its way */
     bool listens; /* the feed has the waiter, or that mail is on its way */
@@ -136,7 +136,9 @@ static bool events_is_allowed(struct events *e)
     if (auth_still_may(e->x->thread->gateway->options.auth, user, password, e->ops->needs,
                        e->x->grants, &e->users))
         return true;
-    events_fail(e, ERR_UNAUTHORIZED, AUTH_NO_MORE);
+    const struct why why = auth_why_no_more(e->x->thread->gateway->options.auth);
+
+    events_fail(e, why.code, why.text);
     return false;
 }
 
@@ -144,7 +146,7 @@ static void events_beat(struct events *e)
 {
     struct buf text;
 
-    if (events_is_allowed(e) && e->quiet && !e->within && events_has_room(e)) {
+    if (e->quiet && !e->within && events_has_room(e)) {
         buf_init(&text, 0);
         e->ops->format->heartbeat(e, &text);
         events_send(e, &text);
@@ -165,16 +167,19 @@ static void events_on_time(void *hub)
     struct events_hub *h = hub;
     struct why why;
 
+    h->ticks++;
     h->leaderless = router_has_leader(h->router, &why) ? 0 : h->leaderless + 1;
-    if (h->leaderless >= LEADERLESS_BEATS)
+    if (h->leaderless >= LEADERLESS_TICKS)
         events_fail_all(
             h,
             "leader not found: this node receives no changes; continue on another node");
     for (struct list *l = h->all.next, *next; l != &h->all; l = next) {
         next = l->next;
-        events_beat(LIST_ITEM(l, struct events, link));
+        struct events *e = LIST_ITEM(l, struct events, link);
+
+        if (events_is_allowed(e) && h->ticks % BEAT_TICKS == 0) events_beat(e);
     }
-    if (!list_empty(&h->all)) gateway_timer_set(h->timer, BEAT_NS);
+    if (!list_empty(&h->all)) gateway_timer_set(h->timer, TICK_NS);
 }
 
 /* --- turns ---------------------------------------------------------------------------- */
@@ -305,8 +310,8 @@ void events_begin(struct events *e, struct http_exchange *x, const struct events
     *e = (struct events){.x = x, .ops = ops, .index = index};
     struct events_hub *h = events_hub_of(e);
     if (list_empty(&h->all)) {
-        h->leaderless = 0;
-        gateway_timer_set(h->timer, BEAT_NS);
+        h->ticks = h->leaderless = 0;
+        gateway_timer_set(h->timer, TICK_NS);
     }
     http_hold(x);
     atomic_fetch_add(&backend_of(x)->events->open, 1);

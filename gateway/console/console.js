@@ -693,7 +693,7 @@ function browse(name) {
 const tabs = [...document.querySelectorAll('[role=tab]')];
 const nameOf = tab => tab.id.slice(4);
 const loaders = {schema: loadSchema, activity: () => Activity.poll(true), applications: () => Applications.poll(true),
-  nodes: loadNodes, status: loadStatus};
+  nodes: loadNodes, status: loadStatus, users: () => Users.load()};
 let current = 'query';
 
 function select(name, focus) {
@@ -758,6 +758,7 @@ function begin() {
   Editor.begin();
   Live.begin();
   Activity.begin();
+  Users.begin();
   $('example-take').addEventListener('click', () => replaceText($('example-sql').textContent));
 
   $('tx-commit').addEventListener('click', () => { select('query'); run('COMMIT'); });

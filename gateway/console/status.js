@@ -94,7 +94,8 @@ function healthCard(status, nodes) {
     health.split && 'The cluster is split: another one has the same members.',
     spare <= 0 && health.voters > 1 && (spare < 0 ? 'Too few voters are healthy for writes.' : 'One more failure would stop writes.'),
     ...[['missing_voters', 'Not responding'], ['missing_replicas', 'Read replica not responding'],
-      ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock']]
+      ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock'],
+      ['other_users', 'Different users file']]
       .map(([key, text]) => health[key]?.length && text + ': node ' + health[key].join(', ') + '.'),
     expiryDays < CERTIFICATE_WARNING_DAYS && (expiryDays > 0 ? 'A certificate expires soon.' : 'A certificate has expired.'),
     status.auto_backups?.last_error && 'The last backup failed: ' + status.auto_backups.last_error,

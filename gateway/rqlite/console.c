@@ -36,6 +36,7 @@ static const struct file files[] = {
     FILE_OF("static/theme.js", "text/javascript; charset=utf-8", console_theme_js),
     FILE_OF("static/transaction.js", "text/javascript; charset=utf-8",
             console_transaction_js),
+    FILE_OF("static/users.js", "text/javascript; charset=utf-8", console_users_js),
     FILE_OF("static/icon.svg", "image/svg+xml", console_icon_svg),
 };
 #undef FILE_OF

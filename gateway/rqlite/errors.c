@@ -80,6 +80,11 @@ static void errors_redirect(struct http_exchange *x, const struct api_endpoint *
 /* The status of a failure.  A top-level error that is not 503 has 200 all the same. */
 static int errors_status_of(enum err code, enum api_family family)
 {
+    if (family == API_USERS && !outcome_is_unknown(code) && code != ERR_UNAUTHORIZED)
+        return code == ERR_INVALID     ? 400
+               : code == ERR_NOT_FOUND ? 404
+               : code == ERR_CONFLICT  ? 409
+                                       : 503;
     switch (code) {
     /* Nothing was carried out, and the request is not to blame: client libraries try
      * another node after a 503, but take a 200 for an answer. */
@@ -203,7 +208,7 @@ void errors_respond_failed(struct http_exchange *x, const struct params *p,
     } else {
         snprintf(text, sizeof text, "%s", cause);
     }
-    if (endpoint->family == API_MEMBERS)
+    if (endpoint->family == API_MEMBERS || endpoint->family == API_USERS)
         errors_respond_json(x, p, status, text);
     else
         http_respond_text(x, status, text);

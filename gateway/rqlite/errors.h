@@ -18,6 +18,7 @@ enum api_family {
     API_BOOT,
     API_NODES,
     API_MEMBERS, /* failures are {"error":"..."} */
+    API_USERS,   /* likewise */
     API_JOIN,
     API_OTHER
 };

@@ -43,6 +43,7 @@ static const struct figure figures[] = {
     {"store.health.full_voters", "rqlite_cluster_full_voters", PROM_GAUGE, "Voters whose disk or memory is full."},
     {"store.health.lagging_voters", "rqlite_cluster_lagging_voters", PROM_GAUGE, "Voters that need much longer than another to apply the committed writes."},
     {"store.health.wrong_clocks", "rqlite_cluster_wrong_clocks", PROM_GAUGE, "Members whose clock is more than 5 s from that of the majority of the voters."},
+    {"store.health.other_users", "rqlite_cluster_other_users", PROM_GAUGE, "Members whose users file has differed from the leader's for a minute."},
     {"store.health.certificate_seconds", "rqlite_cluster_certificate_remaining_seconds", PROM_GAUGE, "Time until the first certificate or authority of any member expires, by the majority's clock; absent without TLS."},
     {"store.health.split", "rqlite_cluster_split", PROM_GAUGE, "1 while nodes from before and after a recovery from quorum loss are both running."},
 

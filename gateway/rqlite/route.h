@@ -20,6 +20,7 @@ enum {
     ROUTE_GET = 1 << HTTP_GET,
     ROUTE_HEAD = 1 << HTTP_HEAD,
     ROUTE_POST = 1 << HTTP_POST,
+    ROUTE_PUT = 1 << HTTP_PUT,
     ROUTE_DELETE = 1 << HTTP_DELETE,
     ROUTE_ANY = ~0
 };

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/fsm/apply/stored_users.h"
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/router.h"
 #include "core/base/doc.h"
@@ -137,6 +138,23 @@ void requests_assign_role(struct host *h, const struct host *member, bool voter)
     e->u.role.id = member->id;
     e->u.role.voter = voter;
     membership_assign_role(router_membership(h->router), &e->u.role);
+}
+
+static void user_changed(struct request *c)
+{
+    blob_unref(LIST_ITEM(c, struct errand, u.base)->u.query.write.request);
+    settled(c);
+}
+
+void requests_change_user(struct host *h, const char *name, const char *record)
+{
+    struct errand *e = begin(h, "change a user");
+    const char *before = stored_users_find(applier_users(h->applier), name, &e->arena);
+
+    e->u.base.settled = user_changed;
+    e->u.query.write.request = stored_users_change(name, before, record);
+    serve_propose_marker(node_serve(h->node), &e->u.base);
+    lanes_look(h->node->loop);
 }
 
 void requests_chaos(struct host *h)

@@ -62,6 +62,8 @@
  *     invite N            the same by POST /join: N is to vote once it can
  *     dismiss N           DELETE /remove, which waits for a change that is under way
  *     promote N, demote N    POST /promote and /demote
+ *     user N NAME [RECORD]    N proposes that record for one of the cluster's users, or none
+ *     users N             the records that N has applied
  *     lasting FAULT MS    restart with default settings, and demand progress (lasting.c)
  *     wait MS
  *     show N              what N thinks
@@ -74,6 +76,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/fsm/apply/stored_users.h"
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/router.h"
 #include "tests/sim/sim.h"
@@ -638,6 +641,24 @@ static void verb_operator(struct story *s)
     pass(s, 3);
 }
 
+static void verb_user(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+
+    if (h) requests_change_user(h, word(s, 2), word(s, 3));
+}
+
+static void verb_users(struct story *s)
+{
+    struct host *h = host_up(s, word(s, 1));
+    struct buf list = {};
+
+    if (!h) return;
+    (void)stored_users_list(applier_users(h->applier), &list);
+    sim_say(s->w, 0, h, "has the users %s", (const char *)list.data);
+    buf_fini(&list);
+}
+
 static void verb_wait(struct story *s)
 {
     s->w->candidate = NULL;
@@ -737,6 +758,8 @@ static const struct {
 } verbs[] = {
     {"cluster", verb_cluster},
     {"elect", verb_elect},
+    {"user", verb_user},
+    {"users", verb_users},
     {"write", verb_write},
     {"read", verb_write},
     {"begin", verb_begin},

@@ -261,6 +261,8 @@ void joins_ask(struct host *h, uint64_t within_ms);
 void requests_chaos(struct host *h);
 void requests_hand_over(struct host *h, const struct host *to); /* NULL: to anybody */
 void requests_remove(struct host *h, const struct host *member);
+/* An empty record removes the user. */
+void requests_change_user(struct host *h, const char *name, const char *record);
 void requests_assign_role(struct host *h, const struct host *member, bool voter);
 void requests_check_end(const struct host *h); /* its node is closed */
 

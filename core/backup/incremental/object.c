@@ -30,6 +30,8 @@
 #include "core/base/crc32c.h"
 #include "core/base/io.h"
 #include "core/base/text.h"
+#include "core/fsm/apply/command.h"
+#include "core/fsm/apply/stored_users.h"
 
 static const uint8_t magic[8] = {'R', 'Q', 'H', 'I', 'S', 'T', 1, 0};
 
@@ -158,7 +160,11 @@ static enum err object_put_head(struct object_writer *w, const struct object_hea
 
         raft_config_init(&bare.config);
         bare.cluster_id = bare.terms.n = 0;
+        enum err e = stored_users_load(NULL, head->meta.extra, &bare.extra, why);
+
+        if (e) return e;
         meta = snapshot_meta_encode(&bare);
+        blob_unref(bare.extra);
         if (meta == NULL) return object_no_memory(why);
         buf_append(&w->block, meta->data, meta->len);
         blob_unref(meta);
@@ -201,6 +207,7 @@ enum err object_put_entry(struct object_writer *w, const struct object_entry *e,
     /* Who the members are, and where, is nothing to the database: it asks only for the
      * version in front (raft_config_has_directories()). */
     if (e->entry.type < RAFT_ENTRY_APP && len > 1) len = 1;
+    if (e->entry.type == COMMAND_QUERY && stored_users_is_change(payload)) len = 0;
     put_le64(head + 2, e->entry.term);
     put_le64(head + 10, e->hash);
     put_le32(head + 18, len);

@@ -24,7 +24,7 @@ struct object_head {    /* what an object says of itself, beyond its name */
     uint64_t extensions;
     bool foreign_keys;
     char sqlite[OBJECT_SQLITE_MAX];
-    struct snapshot_meta meta; /* of an image, without the members; owned */
+    struct snapshot_meta meta; /* of an image, without members or users; owned */
 };
 
 struct object_entry {

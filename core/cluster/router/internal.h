@@ -18,6 +18,7 @@
  *   infos.c          what other nodes say of themselves: /nodes, /readyz, redirects
  *   registry.c       the requests in progress
  *   activity.c       listing and cancelling them
+ *   users.c          the users that the cluster keeps
  *   permit.c         who may do what
  */
 #ifndef CORE_REQUEST_INTERNAL_H

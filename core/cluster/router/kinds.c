@@ -6,6 +6,7 @@
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/activity.h"
 #include "core/cluster/router/forward.h"
+#include "core/cluster/router/users.h"
 
 /* --- before there is a node ------------------------------------------------------- */
 
@@ -135,6 +136,15 @@ const struct request_row request_kinds[REQUEST_KINDS] = {
                            .sent = METRIC_proxy_remote_stepdowns,
                            .failed = METRIC_COUNT,
                            .retries = METRIC_COUNT},
+    [REQUEST_USERS] = {.here = users_serve,
+                       .there = users_forward,
+                       CLUSTER(USERS),
+                       .class = NET_CALL,
+                       .needs = AUTH_EVERYTHING,
+                       .writes = true,
+                       .sent = METRIC_COUNT,
+                       .failed = METRIC_COUNT,
+                       .retries = METRIC_COUNT},
     [REQUEST_ANALYZE] = {.here = serve_analyze},
     [REQUEST_BOOT] = {.here = serve_boot},
     [REQUEST_NODES] = {.here = infos_nodes, .closed = kinds_closed_nodes},

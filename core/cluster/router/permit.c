@@ -64,7 +64,9 @@ static bool permit_everybody_may(const struct permit *p)
 
 static void permit_refuse_busy(struct net_call *c)
 {
-    net_call_refuse(c, ERR_BUSY, "too many passwords are being checked");
+    const struct router *router = net_call_service_arg(c);
+
+    net_call_refuse(c, ERR_BUSY, auth_busy_text(router->o.auth));
 }
 
 static void permit_carry_out(struct permit *p)

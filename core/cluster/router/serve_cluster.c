@@ -7,6 +7,7 @@
 #include "core/cluster/router/internal.h"
 #include "core/cluster/router/kinds.h"
 #include "core/cluster/router/permit.h"
+#include "core/cluster/router/users.h"
 
 static struct membership *serve_membership_of(const struct net_call *c)
 {
@@ -241,4 +242,5 @@ const struct net_method serve_cluster_methods[NET_CLUSTER_METHODS] = {
     [NET_CLUSTER_INFO] = {.on_call = serve_on_info, .late = true},
     [NET_CLUSTER_READ_LEASE] = {.on_call = serve_on_read_lease, .late = true},
     [NET_CLUSTER_ASSIGN_ROLE] = {.on_call = serve_on_assign_role, .late = true},
+    [NET_CLUSTER_USERS] = {.on_call = users_on_call, .late = true},
 };

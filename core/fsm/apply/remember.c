@@ -2,7 +2,7 @@
 /*
  * The bytes, little endian:
  *
- *   version      1    2; or 3, which says next
+ *   version      1    2; or 3, which says next. 4 belongs to stored_users.c
  *   forgot to    8    if that is not 0
  *   per answer:  index 8, age 8, print 16, key length 2, answer length 4, key, answer
  *                (an answer that was not kept has the length NOT_KEPT and no bytes)

@@ -18,7 +18,8 @@ enum vitals_flag { /* they travel between nodes, so the values are fixed */
                        1 << 2, /* unavailable for longer than a restart takes */
                    VITALS_WRONG_CLOCK = 1 << 3,
                    VITALS_EXPIRES_FIRST = 1 << 4,
-                   VITALS_LAGGING = 1 << 5 /* a voter, in applying */
+                   VITALS_LAGGING = 1 << 5,    /* a voter, in applying */
+                   VITALS_OTHER_USERS = 1 << 6 /* in its file, than the leader */
 };
 
 struct node_vitals {

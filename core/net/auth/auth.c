@@ -32,12 +32,14 @@
 #include "core/net/auth/guard.h"
 #include "core/net/auth/join_keys.h"
 #include "core/net/auth/users.h"
+#include "core/base/buf.h"
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
 #include "core/base/list.h"
 #include "core/base/logger.h"
 #include "core/base/process.h"
 #include "core/base/rand.h"
+#include "core/net/tls/seal.h"
 
 enum {
     DIGEST = 32,
@@ -83,8 +85,6 @@ struct auth {
     struct auth_users *users;  /* owned */
     struct digest *known;      /* owned; of each user, by index */
     const char **grants;       /* owned; likewise, from all_grants */
-    void *
-        all_grants; /* of tsearch(), the watcher's: every text so far, since requests outlive a file */
     struct digest refused[REFUSED];
     _Atomic uint64_t generation;  /* of users */
     struct list waiting, hashing; /* the first by turn */
@@ -92,6 +92,16 @@ struct auth {
     uint32_t slowest_ms; /* hash so far */
     struct guard guard;
     bool stopping, reload;
+
+    uint8_t file_digest[AUTH_DIGEST_BYTES];
+    atomic_bool has_stored;
+    _Atomic enum auth_currency currency;
+
+    pthread_mutex_t building; /* of the next four; taken before the lock */
+    struct auth_source source;
+    struct auth_text file;
+    void *all_grants; /* of tsearch(): every text so far, since requests outlive a file */
+    _Atomic uint64_t stored_version;
 
     struct auth_stamp stamp; /* the watcher's */
     pthread_t watcher, hashers[HASHERS_MAX];
@@ -186,6 +196,170 @@ static const char **auth_intern_all(struct auth *a, const struct auth_users *use
     return grants;
 }
 
+/* --- the users in force ----------------------------------------------------------- */
+
+/* The order of the entries does not count, nor does the file's layout. */
+static void auth_digest_file(const struct auth_users *users,
+                             uint8_t out[AUTH_DIGEST_BYTES])
+{
+    memset(out, 0, AUTH_DIGEST_BYTES);
+    for (size_t i = 0; i < auth_users_count(users); i++) {
+        const struct auth_user *u = auth_users_at(users, i);
+        uint8_t one[AUTH_DIGEST_BYTES] = {};
+
+        if (u->is_stored || !u->name ||
+            (u != auth_users_find(users, u->name) && u != auth_users_anonymous(users)))
+            continue;
+        const char *texts[] = {u->name, u->password, u->grants};
+
+        put_le32(one, u->permissions);
+        for (size_t t = 0; t < sizeof texts / sizeof *texts; t++)
+            seal_mac(one, one, texts[t] ? texts[t] : "", texts[t] ? strlen(texts[t]) : 0);
+        for (size_t b = 0; b < sizeof one; b++) out[b] ^= one[b];
+    }
+}
+
+/* Takes the users. Under building, as the next two. */
+static enum err auth_install(struct auth *a, struct auth_users *users, struct why *why)
+{
+    struct digest *known = auth_known_of(a, users), *old_known;
+    const char **grants = auth_intern_all(a, users);
+    const size_t n = auth_users_count(users);
+    uint8_t file_digest[AUTH_DIGEST_BYTES];
+    struct auth_users *old;
+
+    if (known == NULL || grants == NULL) {
+        free(known);
+        free(grants);
+        auth_users_free(users);
+        return why_set(why, ERR_NOMEM, "out of memory");
+    }
+    auth_digest_file(users, file_digest);
+    pthread_mutex_lock(&a->lock);
+    if (a->users) auth_keep_known(a, users, known);
+    old = a->users;
+    old_known = a->known;
+    a->users = users;
+    a->known = known;
+    free(a->grants);
+    a->grants = grants;
+    a->has_stored = n > 0 && auth_users_at(users, n - 1)->is_stored;
+    memcpy(a->file_digest, file_digest, sizeof file_digest);
+    a->generation++;
+    memset(a->refused, 0, sizeof a->refused);
+    pthread_mutex_unlock(&a->lock);
+    auth_users_free(old);
+    free(old_known);
+    return ERR_OK;
+}
+
+/* From this file and the cluster's present users. */
+static enum err auth_build(struct auth *a, const struct auth_text *file, struct why *why)
+{
+    struct auth_users *users;
+    struct buf stored;
+
+    buf_init(&stored, 0);
+    const uint64_t version = a->source.read ? a->source.read(a->source.arg, &stored) : 0;
+    enum err e = buf_error(&stored)
+                     ? why_set(why, ERR_NOMEM, "out of memory")
+                     : auth_users_merge(&users, file->bytes, file->len,
+                                        (const char *)stored.data, time(NULL), why);
+
+    buf_fini(&stored);
+    if (!e) e = auth_install(a, users, why);
+    if (e) return e;
+    a->stored_version = version;
+    if (auth_users_invalid(users)[0])
+        logger_warn(a->logger, "http",
+                    "one of the cluster's users cannot log in here: %s",
+                    auth_users_invalid(users));
+    return ERR_OK;
+}
+
+static bool auth_is_superseded(const struct auth *a)
+{
+    return a->source.version && a->source.version(a->source.arg) != a->stored_version;
+}
+
+static void auth_follow_source(struct auth *a)
+{
+    pthread_mutex_lock(&a->building);
+    enum auth_currency now =
+        a->source.currency ? a->source.currency(a->source.arg) : AUTH_CURRENT;
+
+    if ((auth_is_superseded(a) || time(NULL) >= auth_users_next_expiry(a->users)) &&
+        auth_build(a, &a->file, NULL))
+        now = AUTH_BEHIND;
+    if (atomic_exchange(&a->currency, now) != now) a->generation++;
+    pthread_mutex_unlock(&a->building);
+}
+
+/* A change holds for the very next request, and so does catching up. */
+static void auth_refresh(struct auth *a)
+{
+    if (a->currency != AUTH_CURRENT || auth_is_superseded(a)) auth_follow_source(a);
+}
+
+void auth_attach(struct auth *a, const struct auth_source *source)
+{
+    pthread_mutex_lock(&a->building);
+    a->source = *source;
+    pthread_mutex_unlock(&a->building);
+    auth_follow_source(a);
+}
+
+void auth_file_digest(struct auth *a, uint8_t out[AUTH_DIGEST_BYTES])
+{
+    memset(out, 0, AUTH_DIGEST_BYTES);
+    if (!a) return;
+    pthread_mutex_lock(&a->lock);
+    memcpy(out, a->file_digest, AUTH_DIGEST_BYTES);
+    pthread_mutex_unlock(&a->lock);
+}
+
+enum err auth_check_record(struct auth *a, const char *name, const char *record,
+                           struct why *why)
+{
+    struct auth_users *users;
+    char *list;
+
+    if (asprintf(&list, "[%s]", record) < 0)
+        return why_set(why, ERR_NOMEM, "out of memory");
+    pthread_mutex_lock(&a->building);
+    enum err e = auth_users_merge(&users, a->file.bytes, a->file.len, list, 0, why);
+    pthread_mutex_unlock(&a->building);
+
+    free(list);
+    if (e) return e;
+    if (auth_users_invalid(users)[0])
+        e = why_set(why, ERR_INVALID, "%s", auth_users_invalid(users));
+    else if (!auth_users_find(users, name)->is_stored)
+        e = why_set(why, ERR_CONFLICT, "user \"%s\" is in the users file; edit it there",
+                    name);
+    auth_users_free(users);
+    return e;
+}
+
+const char *auth_busy_text(const struct auth *a)
+{
+    return a->currency == AUTH_CURRENT ? "too many passwords are being checked"
+                                       : "this node cannot check the cluster's users "
+                                         "until it has caught up with a "
+                                         "leader; retry on another node";
+}
+
+struct why auth_why_no_more(struct auth *a)
+{
+    struct why why;
+
+    if (a->currency != AUTH_CURRENT && a->has_stored)
+        (void)why_set(&why, ERR_CLOSED, "%s", auth_busy_text(a));
+    else
+        (void)why_set(&why, ERR_UNAUTHORIZED, "unauthorized: the users have changed");
+    return why;
+}
+
 /* --- a login, under the lock ------------------------------------------------------ */
 
 enum outcome { RIGHT, WRONG, UNKNOWN };
@@ -201,9 +375,18 @@ static enum outcome auth_look_up(struct auth *a, const char *user, const struct 
     return UNKNOWN;
 }
 
-static uint32_t auth_granted(const struct auth *a, const char *user, enum outcome o)
+/* NULL if the client has not logged in. */
+static const struct auth_user *auth_user_of(const struct auth *a, const char *user,
+                                            enum outcome o)
 {
     const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
+
+    return u && u->is_stored && a->currency != AUTH_CURRENT ? NULL : u;
+}
+
+static uint32_t auth_granted(const struct auth *a, const char *user, enum outcome o)
+{
+    const struct auth_user *u = auth_user_of(a, user, o);
 
     return auth_users_everybody(a->users) | (u ? u->permissions : 0);
 }
@@ -218,11 +401,14 @@ static const char *auth_grants_of(const struct auth *a, const struct auth_user *
 static void auth_set_outcome(const struct auth *a, const char *user, enum outcome o,
                              struct auth_login *l)
 {
-    const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
+    const struct auth_user *u = auth_user_of(a, user, o);
 
+    /* Clients take a refusal as final, but another node may know this user. */
+    l->busy = !u && o != UNKNOWN && a->currency != AUTH_CURRENT &&
+              (a->has_stored || a->currency == AUTH_STARTING);
     l->granted = l->wanted & auth_granted(a, user, o);
     l->grants = auth_grants_of(a, u);
-    l->right = o == RIGHT;
+    l->right = u != NULL;
     l->place = u ? u->index : 0;
     l->generation = a->generation;
 }
@@ -477,7 +663,7 @@ static enum auth_answer auth_try_login(struct auth *a, const char *user,
     if (!auth_guard_admits(a, user, d, o, l)) return AUTH_SLOWED;
     auth_set_outcome(a, user, o, l);
     l->wrong = o == WRONG;
-    if (o != UNKNOWN) return AUTH_NOW;
+    if (o != UNKNOWN) return l->busy ? AUTH_BUSY : AUTH_NOW;
     return auth_join(a, user, password, d, l, out) ? AUTH_LATER : AUTH_BUSY;
 }
 
@@ -491,6 +677,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
 
     *out = wanted;
     if (a == NULL) return AUTH_NOW;
+    auth_refresh(a);
     if (password == NULL) password = "";
     login_possible = auth_possible(user, password);
     if (login_possible) d = auth_digest_of(a, user, password);
@@ -517,14 +704,15 @@ bool auth_still_may(struct auth *a, const char *user, const char *password,
 {
     struct digest d = {0};
 
-    if (a == NULL || *seen == a->generation) return true;
+    if (a == NULL) return true;
+    auth_refresh(a);
+    if (*seen == a->generation) return true;
     if (password == NULL) password = "";
     if (auth_possible(user, password)) d = auth_digest_of(a, user, password);
     pthread_mutex_lock(&a->lock);
     enum outcome o = d.set ? auth_look_up(a, user, &d) : WRONG;
-    bool may =
-        (auth_granted(a, user, o) & wanted) == wanted &&
-        auth_grants_of(a, o == RIGHT ? auth_users_find(a->users, user) : NULL) == grants;
+    bool may = (auth_granted(a, user, o) & wanted) == wanted &&
+               auth_grants_of(a, auth_user_of(a, user, o)) == grants;
     if (may) *seen = a->generation;
     pthread_mutex_unlock(&a->lock);
     return may;
@@ -736,40 +924,21 @@ static void *auth_hasher_main(void *arg)
 
 static enum err auth_take(struct auth *a, struct why *why)
 {
-    struct auth_users *users, *old;
-    struct digest *known, *old_known;
-    enum err e = auth_file_read(&users, a->path, &a->stamp, why);
+    struct auth_text file;
+    enum err e = auth_file_read(&file, a->path, &a->stamp, why);
 
-    if (e) return e;
-    known = auth_known_of(a, users);
-    const char **grants = auth_intern_all(a, users);
-
-    if (known == NULL || grants == NULL) {
-        free(known);
-        free(grants);
-        auth_users_free(users);
-        return why_set(why, ERR_NOMEM, "out of memory");
-    }
-    if (auth_users_unknown_keys(users)[0])
+    pthread_mutex_lock(&a->building);
+    if (!e && (e = auth_build(a, &file, why))) (void)err_wrap(why, e, "%s", a->path);
+    if (!e && auth_users_unknown_keys(a->users)[0])
         logger_warn(a->logger, "http",
                     "%s has unknown keys, which are ignored: %s; the keys are: %s",
-                    a->path, auth_users_unknown_keys(users), AUTH_USER_KEYS);
-    if (auth_users_doubt(users)[0])
-        logger_warn(a->logger, "http", "%s: %s", a->path, auth_users_doubt(users));
-    pthread_mutex_lock(&a->lock);
-    if (a->users) auth_keep_known(a, users, known);
-    old = a->users;
-    old_known = a->known;
-    a->users = users;
-    a->known = known;
-    free(a->grants);
-    a->grants = grants;
-    a->generation++;
-    memset(a->refused, 0, sizeof a->refused);
-    pthread_mutex_unlock(&a->lock);
-    auth_users_free(old);
-    free(old_known);
-    return ERR_OK;
+                    a->path, auth_users_unknown_keys(a->users), AUTH_USER_KEYS);
+    if (!e && auth_users_doubt(a->users)[0])
+        logger_warn(a->logger, "http", "%s: %s", a->path, auth_users_doubt(a->users));
+    auth_text_wipe(e ? &file : &a->file);
+    if (!e) a->file = file;
+    pthread_mutex_unlock(&a->building);
+    return e;
 }
 
 static void auth_take_again(struct auth *a)
@@ -803,6 +972,7 @@ static void *auth_watcher_main(void *arg)
         a->reload = false;
         pthread_mutex_unlock(&a->lock);
         if (reload || auth_file_changed(a->path, &a->stamp)) auth_take_again(a);
+        auth_follow_source(a);
         pthread_mutex_lock(&a->lock);
     }
     pthread_mutex_unlock(&a->lock);
@@ -867,6 +1037,7 @@ enum err auth_open(struct auth **out, const char *path, struct logger *logger,
     list_init(&a->waiting);
     list_init(&a->hashing);
     pthread_mutex_init(&a->lock, NULL);
+    pthread_mutex_init(&a->building, NULL);
     pthread_cond_init(&a->work, NULL);
     clock_cond_init(&a->look);
     a->path = strdup(path);
@@ -904,6 +1075,8 @@ void auth_free(struct auth *a)
     pthread_cond_destroy(&a->look);
     pthread_cond_destroy(&a->work);
     pthread_mutex_destroy(&a->lock);
+    pthread_mutex_destroy(&a->building);
+    auth_text_wipe(&a->file);
     free(a->path);
     explicit_bzero(a, sizeof *a);
     free(a);

@@ -7,8 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "core/net/auth/users.h"
-
 enum { FILE_MAX = 16 << 20 };
 
 static bool file_same_time(struct timespec a, struct timespec b)
@@ -52,34 +50,34 @@ static ssize_t file_read_all(int fd, char *out, size_t cap)
     return (ssize_t)got;
 }
 
-static enum err file_read_users(struct auth_users **out, int fd, size_t size,
-                                struct why *why)
+void auth_text_wipe(struct auth_text *text)
 {
-    char *text = malloc(size + 1); /* one more shows that it has grown meanwhile */
-    ssize_t n;
-    enum err e;
-
-    if (text == NULL) return why_set(why, ERR_NOMEM, "out of memory");
-    n = file_read_all(fd, text, size + 1);
-    if (n < 0)
-        e = why_errno(why, "read");
-    else if ((size_t)n > size)
-        e = why_set(why, ERR_BUSY, "is being written");
-    else
-        e = auth_users_parse(out, text, (size_t)n, why);
-    explicit_bzero(text, size + 1);
-    free(text);
-    return e;
+    if (text->bytes) explicit_bzero(text->bytes, text->len);
+    free(text->bytes);
+    *text = (struct auth_text){};
 }
 
-enum err auth_file_read(struct auth_users **out, const char *path,
-                        struct auth_stamp *stamp, struct why *why)
+static enum err file_read_text(struct auth_text *out, int fd, size_t size,
+                               struct why *why)
+{
+    /* One more shows that it has grown meanwhile. */
+    *out = (struct auth_text){malloc(size + 1), size + 1};
+    if (!out->bytes) return why_set(why, ERR_NOMEM, "out of memory");
+    const ssize_t n = file_read_all(fd, out->bytes, size + 1);
+
+    if (n < 0) return why_errno(why, "read");
+    out->len = (size_t)n;
+    return out->len > size ? why_set(why, ERR_BUSY, "is being written") : ERR_OK;
+}
+
+enum err auth_file_read(struct auth_text *out, const char *path, struct auth_stamp *stamp,
+                        struct why *why)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     struct stat s;
     enum err e;
 
-    *out = NULL;
+    *out = (struct auth_text){};
     memset(stamp, 0, sizeof *stamp);
     if (fd < 0) return why_errno(why, "open %s", path);
     if (fstat(fd, &s) != 0) {
@@ -91,7 +89,7 @@ enum err auth_file_read(struct auth_users **out, const char *path,
     if (!S_ISREG(s.st_mode) || s.st_size > FILE_MAX)
         e = why_set(why, ERR_INVALID, "not a file of at most %d MiB", FILE_MAX >> 20);
     else
-        e = file_read_users(out, fd, (size_t)s.st_size, why);
+        e = file_read_text(out, fd, (size_t)s.st_size, why);
     close(fd);
     return e ? err_wrap(why, e, "%s", path) : ERR_OK;
 }

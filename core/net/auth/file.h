@@ -10,7 +10,10 @@
 
 #include "core/base/err.h"
 
-struct auth_users;
+struct auth_text { /* owned */
+    char *bytes;
+    size_t len;
+};
 
 struct auth_stamp { /* of a file; all zero: there is none */
     dev_t device;
@@ -19,9 +22,11 @@ struct auth_stamp { /* of a file; all zero: there is none */
     struct timespec modified, changed;
 };
 
-/* stamp is filled in either case.  The text of why begins with the path. */
-MUST_USE enum err auth_file_read(struct auth_users **out, const char *path,
+/* stamp and out are filled in either case.  The text of why begins with the path. */
+MUST_USE enum err auth_file_read(struct auth_text *out, const char *path,
                                  struct auth_stamp *stamp, struct why *why);
+
+void auth_text_wipe(struct auth_text *text); /* and frees it */
 
 /* Is it another one, or none, by now? */
 bool auth_file_changed(const char *path, const struct auth_stamp *stamp);

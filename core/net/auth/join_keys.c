@@ -40,7 +40,8 @@ static void join_keys_mix(uint8_t digest[JOIN_KEY_BYTES], const struct auth_user
 
 static void join_keys_add_user(struct join_inputs *in, const struct auth_user *u)
 {
-    if (u && u->password && (u->permissions & AUTH_JOIN) && in->n < JOIN_KEYS_MAX)
+    if (u && u->password && !u->is_stored && (u->permissions & AUTH_JOIN) &&
+        in->n < JOIN_KEYS_MAX)
         join_keys_mix(in->digests[in->n++], u);
 }
 
@@ -55,7 +56,9 @@ static void join_keys_collect(void *inputs, const struct auth_users *users)
     for (size_t i = 0; i < auth_users_count(users); i++) {
         const struct auth_user *u = auth_users_at(users, i);
 
-        if (!u->name || !u->password || auth_users_find(users, u->name) != u) continue;
+        if (!u->name || !u->password || u->is_stored ||
+            auth_users_find(users, u->name) != u)
+            continue;
         if (u != first) join_keys_add_user(in, u);
         if (in->n == 0) join_keys_mix(all, u);
         permissions |= u->permissions;

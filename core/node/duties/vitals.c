@@ -7,9 +7,12 @@
 
 #include "core/base/doc.h"
 #include "core/base/logger.h"
+#include "core/fsm/apply/stored_users.h"
+#include "core/net/auth/auth.h"
 #include "core/net/rpc/net.h"
 #include "core/node/repair/room.h"
 #include "core/node/replica/member.h"
+#include "core/node/startup/keyring.h"
 #include "core/node/startup/options.h"
 #include "core/node/state/state.h"
 
@@ -19,8 +22,11 @@ enum {
     RESTART_MS = 15000, /* a voter that is unavailable for longer is VITALS_LASTING */
     SPLIT_MS = 15000,   /* a node that was refused dials again within ten seconds */
     LAG_MS = 1000, /* a voter lags if its backlog exceeds twice the smallest by this */
-    LAG_LOG_MS = 60000, /* between warnings about one voter */
-    NOTE_SHIFT = 8      /* a note is a position in the configuration, then flags */
+    LAG_LOG_MS = 60000,    /* between warnings about one voter */
+    USERS_FILE_MS = 60000, /* for an operator to change the file on every host */
+    USERS_LAG_MS =
+        500,       /* for a follower to apply a change of users that the leader reports */
+    NOTE_SHIFT = 8 /* a note is a position in the configuration, then flags */
 };
 #define CLOCK_TOLERANCE_NS INT64_C(5000000000)
 
@@ -32,6 +38,8 @@ struct vitals {
         int64_t expiry_unix;
         uint64_t lag_quiet_ms; /* no warning before then */
         bool lag_logged;
+        uint64_t other_users_since_ms; /* 0 = its file is like the leader's */
+        bool has_other_users;          /* for USERS_FILE_MS */
     } members[RAFT_MEMBERS_MAX];
     uint64_t related_refusals, split_until_ms; /* of this node */
     uint64_t led_term;
@@ -120,6 +128,48 @@ static void vitals_publish(struct vitals *v, const struct raft_vitals *report,
     state_publish_vitals(v->o.state, &out);
 }
 
+/* --- users -------------------------------------------------------------------------- */
+
+/* Of this node's file, as that member would report it. */
+static uint64_t vitals_users_digest(const struct vitals *v, const char *id)
+{
+    uint8_t digest[AUTH_DIGEST_BYTES];
+
+    if (!*v->o.keyring) return 0;
+    auth_file_digest(v->o.node->auth, digest);
+    return keyring_digest(*v->o.keyring, id, digest, sizeof digest);
+}
+
+static void vitals_compare_files(struct vitals *v, struct vitals_member *from,
+                                 const struct raft_message *m, uint64_t now_ms)
+{
+    if (!m->vitals.users || m->vitals.users == vitals_users_digest(v, m->from))
+        from->other_users_since_ms = 0;
+    else if (!from->other_users_since_ms)
+        from->other_users_since_ms = now_ms;
+    const bool differs = from->other_users_since_ms &&
+                         now_ms - from->other_users_since_ms >= USERS_FILE_MS;
+
+    if (differs && !from->has_other_users)
+        logger_warn(
+            v->o.node->logger, "store",
+            "the users file of node %s has differed from this node's for a minute, so "
+            "a revoked user may still have access; give every node the same file",
+            m->from);
+    from->has_other_users = differs;
+}
+
+static void vitals_compare_users(struct vitals *v, uint64_t leaders_index,
+                                 uint64_t now_ms)
+{
+    struct stored_users *users = v->o.users;
+
+    if (users->index >= leaders_index)
+        users->trusted_until_ms = now_ms + VITALS_USERS_TRUST_MS;
+    else if (users->trusted_until_ms > now_ms + USERS_LAG_MS)
+        users->trusted_until_ms = now_ms + USERS_LAG_MS;
+}
+
 /* --- on the leader ------------------------------------------------------------------ */
 
 static int64_t vitals_time_ms(const struct vitals *v, uint64_t now_ms)
@@ -190,6 +240,7 @@ static unsigned vitals_assess_member(struct vitals *v, size_t position,
         flags |= VITALS_WRONG_CLOCK;
     if (m->voter && (!peer || peer->answers))
         flags |= vitals_assess_lag(v, known, peer, now_ms);
+    if (peer && peer->answers && known->has_other_users) flags |= VITALS_OTHER_USERS;
     return flags;
 }
 
@@ -233,6 +284,7 @@ static void vitals_assess(struct vitals *v, uint64_t now_ms)
         first_expiry = i;
     }
     if (report->expiry_unix) flags[first_expiry] |= VITALS_EXPIRES_FIRST;
+    if (state_is_caught_up(v->o.state)) vitals_compare_users(v, 0, now_ms);
     vitals_add_notes(report, c, flags, true);
     vitals_add_notes(report, c, flags, false);
     vitals_publish(v, report, now_ms);
@@ -285,6 +337,8 @@ void vitals_seal(void *vitals, struct raft_message *messages, size_t count)
                                   .expiry_unix = state_certificate_expiry(v->o.state),
                                   .split = now_ms < v->split_until_ms};
         if (reports) m->vitals.time_unix_ms = vitals_time_ms(v, now_ms);
+        m->vitals.users =
+            reports ? v->o.users->index : vitals_users_digest(v, v->o.node->id);
     }
 }
 
@@ -318,11 +372,13 @@ void vitals_receive(void *vitals, const struct raft_message *m)
     const uint64_t now_ms = state_now_ms(v->o.state);
     struct vitals_member *from = vitals_member(v, m->from);
 
+    if (m->type == RAFT_MSG_APPEND) vitals_compare_users(v, m->vitals.users, now_ms);
     if (m->type == RAFT_MSG_APPEND && m->vitals.config_index == v->config_index) {
         vitals_follow(v, &m->vitals, now_ms);
     } else if (m->type == RAFT_MSG_APPEND_REPLY && from) {
         from->expiry_unix = m->vitals.expiry_unix;
         from->split_until_ms = m->vitals.split ? now_ms + VALID_MS : 0;
+        vitals_compare_files(v, from, m, now_ms);
     }
 }
 
@@ -368,6 +424,7 @@ void vitals_status(struct node_state *state, const struct raft *raft, struct doc
     vitals_add_list(health, "full_voters", &vitals, VITALS_FULL);
     vitals_add_list(health, "lagging_voters", &vitals, VITALS_LAGGING);
     vitals_add_list(health, "wrong_clocks", &vitals, VITALS_WRONG_CLOCK);
+    vitals_add_list(health, "other_users", &vitals, VITALS_OTHER_USERS);
     if (vitals.expiry_unix)
         doc_add_int(health, "certificate_seconds",
                     vitals.expiry_unix - vitals.time_unix_ms / 1000);

@@ -5,7 +5,7 @@
  * Once a second, each member adds to a Raft message when its first certificate expires, and
  * whether it has met a node from the other side of a recovery. The leader combines that with
  * what it knows of the members' responses, disks and clocks, and sends the result back in the
- * same way. Nothing is written to the log, and Raft ignores all of it.
+ * same way. Users files and the cluster's users are compared too. Nothing is written to the log, and Raft ignores all of it.
  *
  * Owner: the schedule, which frees it with free(). Thread: node loop.
  */
@@ -19,13 +19,18 @@ struct doc;
 struct raft_message;
 struct vitals; /* opaque */
 
+/* How long a node accepts the cluster's users after it last had the same ones as the leader. */
+enum { VITALS_USERS_TRUST_MS = 60000 };
+
 struct vitals_options { /* all borrowed */
     const struct node_options *node;
     struct node_state *state;
     const struct raft *raft;
     const struct member *member;
     struct room *room;
-    struct net *const *net; /* points to NULL without a Raft port */
+    struct net *const *net;         /* points to NULL without a Raft port */
+    struct keyring *const *keyring; /* likewise */
+    struct stored_users *users;
 };
 
 /* NULL when out of memory. */

@@ -26,6 +26,11 @@ struct verdicts *node_verdicts(const struct node *n)
     return n->verdicts;
 }
 
+struct stored_users *node_users(const struct node *n)
+{
+    return applier_users(n->applier);
+}
+
 struct past *node_past(const struct node *n)
 {
     return n->past;

@@ -65,6 +65,7 @@ struct standing *node_standing(const struct node *n);
 struct serve *node_serve(const struct node *n);
 struct verdicts *node_verdicts(const struct node *n);
 struct past *node_past(const struct node *n);
+struct stored_users *node_users(const struct node *n);
 
 /* --- the node loop ---------------------------------------------------------------- */
 

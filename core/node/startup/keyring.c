@@ -706,6 +706,19 @@ uint64_t keyring_secret_id(const struct keyring *k)
     return k->has.secret_id;
 }
 
+uint64_t keyring_digest(const struct keyring *k, const char *id, const void *data,
+                        size_t len)
+{
+    uint8_t mac[SEAL_KEY_BYTES];
+
+    if (k->has.level == KEYRING_NOTHING) return 0;
+    memcpy(mac, k->has.key, sizeof mac);
+    if (k->has.level == KEYRING_SECRET) keyring_key_of_reader(mac, k->has.key, id, 0);
+    seal_mac(mac, mac, "rqlite digest", strlen("rqlite digest"));
+    seal_mac(mac, mac, data, len);
+    return get_le64(mac) | 1;
+}
+
 bool keyring_may_change(const struct keyring *k)
 {
     return keyring_holding_may_change(&k->has);

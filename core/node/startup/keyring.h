@@ -83,6 +83,10 @@ uint64_t keyring_secret_id(const struct keyring *k);
  * or another was given up for it. */
 bool keyring_may_change(const struct keyring *k);
 
+/* A digest that only this member and the voters can compute; 0 without a key. */
+uint64_t keyring_digest(const struct keyring *k, const char *id, const void *data,
+                        size_t len);
+
 /* Has this node a reader's key that is made of this directory's number? */
 bool keyring_is_bound(const struct keyring *k, uint64_t directory);
 

@@ -33,8 +33,8 @@ def test_paths_methods_and_permissions_are_those_of_the_route_table():
     routes = {}
     for path, methods, permissions in re.findall(r'\{"(/[^"]*)",\s*ROUTE_\w+,\s*([^,]+),\s*(AUTH_[^,]+),', table):
         for method in set(re.findall(r"ROUTE_(\w+)", methods.replace("ANY", "GET"))) - {"HEAD"}:
-            routes[method, path] = re.findall(r"auth-([a-z-]+)", permissions.lower().replace("_", "-"))
-    assert {(method, path.removesuffix("{id}").rstrip("/")): o["x-permissions"] for (method, path), o in OPERATIONS.items()} == routes
+            routes[method, path.rstrip("/")] = re.findall(r"auth-([a-z-]+)", permissions.lower().replace("_", "-").replace("everything", "all"))
+    assert {(method, path.partition("{")[0].rstrip("/")): o["x-permissions"] for (method, path), o in OPERATIONS.items()} == routes
 
 
 def test_parameters_are_those_of_the_parameter_table():
@@ -42,8 +42,9 @@ def test_parameters_are_those_of_the_parameter_table():
     assert set().union(*map(query_parameters, SPEC["paths"])) == set(re.findall(r"^PARAM\((\w+)", table, re.MULTILINE))
 
 
-def test_every_operation_responds_as_described(node):
-    node.start("-http-pprof")
+def test_every_operation_responds_as_described(node, tmp_path):
+    (tmp_path / "users.json").write_text('[{"username": "*", "perms": ["all"]}]')
+    node.start("-http-pprof", "-auth", str(tmp_path / "users.json"))
     called = set()
 
     def call(method, target, body=None, status=200, headers=None):
@@ -103,6 +104,10 @@ def test_every_operation_responds_as_described(node):
     call("DELETE", "/remove", {"id": "unknown"})
     for path in ("/promote", "/demote"):
         call("POST", path, {"id": "unknown"}, 404)
+    call("PUT", "/users/{name}", {"perms": ["ui"], "expires": "30d"})
+    call("PUT", "/users/{name}", {"exists": False}, 409)
+    call("GET", "/users")
+    call("DELETE", "/users/{name}")
     for path in ("/join", "/notify"):
         call("POST", path, "{}", 400)
     assert called == set(OPERATIONS)
