@@ -119,16 +119,15 @@ static void backlog_on_done(struct request *q)
     if (write->writer) {
         const ptrdiff_t client = write->writer - backlog.writers;
         /* While the backlog drains, impatient clients wait longer than predicted. */
-        const bool skipped = q->why.code == ERR_BUSY && !backlog.w->c.any_order &&
-                             client > LIGHT && client < WRITERS && took_us > TIMEOUT_US;
+        const bool skipped = q->why.code == ERR_BUSY && client > LIGHT &&
+                             client < WRITERS && took_us > TIMEOUT_US;
 
         if (q->why.code == ERR_BUSY) write->writer->refused = write->serial;
         if (q->why.code && !backlog.may_fail && !skipped)
             sim_violated(backlog.w, "backlog: a write fails: %s", q->why.text);
         if (write->costly)
             backlog.useful_us += COSTLY_US;
-        else if (took_us > backlog.slowest_small_us &&
-                 (backlog.w->c.any_order || q->user))
+        else if (took_us > backlog.slowest_small_us && q->user)
             backlog.slowest_small_us = took_us;
         write->writer->open = NULL;
     }
@@ -156,8 +155,7 @@ static void backlog_submit_at(struct host *h, struct writer *writer, const char 
                             .serial = writer->serial,
                             .begun = backlog.w->now,
                             .costly = strstr(sql, COSTLY) != NULL};
-    if (!backlog.w->c.any_order && writer == &backlog.writers[LIGHT])
-        write->x.base.user = "light";
+    if (writer == &backlog.writers[LIGHT]) write->x.base.user = "light";
     if (writer == &backlog.writers[PATIENT]) write->caller.timeout_ms = DRAIN_US / MS;
     backlog.n_open++;
     router_submit(h->router, &write->x.base);
@@ -449,7 +447,7 @@ uint64_t backlog_run(struct sim *w, struct host *const *members, size_t n_member
     if (w->story && !w->violation[0]) backlog_hand_over(w, leader);
     const uint64_t elections = w->stats.elections;
 
-    if (!w->c.any_order && !w->violation[0]) backlog_change_leaders(w);
+    if (!w->violation[0]) backlog_change_leaders(w);
     if (!w->violation[0]) backlog_check_order(sim_leader(w));
     backlog.runs = false;
     return w->stats.elections - elections;

@@ -613,7 +613,6 @@ bool chaos_run(struct sim *w, const char *root, uint64_t seed, uint32_t nodes,
     disks_init(w);
     transactions_init(w);
     handovers_init(w);
-    w->c.any_order = w->seed / 10 % 4 == 3;
     if (nodes) {
         w->c.voters = nodes;
         w->c.non_voters = 0;

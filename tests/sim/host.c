@@ -176,7 +176,6 @@ static enum err open_node(struct host *h, struct why *why)
         .lease_ms = LEASE_MS,
         /* 0 is as with an explicit -raft-leader-lease-timeout. */
         .step_down_ms = w->story || w->seed % 3 == 0 ? 0 : HEARTBEAT_MS,
-        .any_write_order = w->c.any_order,
         .priority = h->priority,
         .commit_ms = 10,
         .read_lease_ms = read_leases_period_ms(h),

@@ -229,7 +229,6 @@ static void restart_members(struct stage *s)
         h->member_of_story = false;
     }
     w->c = (struct character){.defaults = true,
-                              .any_order = w->c.any_order,
                               .delay_us = 500,
                               .sync_us = FAST_SYNC_MS * MS,
                               .apply_us = 500,

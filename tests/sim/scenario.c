@@ -7,7 +7,6 @@
  *     leases MS [N]       N, or all, hold read leases of this period from their next start
  *     priority N P        N has this -raft-priority from its next start
  *     transactions        before the first election: create the tables for tx
- *     any-order           nodes have -write-order=any from their next start
  *     releases            before cluster: entries name their SQLite
  *     upgrade N, downgrade N    N, or all, restart with the new release, or the previous
  *     barrier             wait until a leader has appended one
@@ -232,11 +231,6 @@ static void verb_fill(struct story *s)
 static void verb_transactions(struct story *s)
 {
     s->w->c.transactions = true;
-}
-
-static void verb_any_order(struct story *s)
-{
-    s->w->c.any_order = true;
 }
 
 static void verb_tx(struct story *s)
@@ -812,7 +806,6 @@ static const struct {
     {"step-down", verb_step_down},
     {"check", verb_check},
     {"transactions", verb_transactions},
-    {"any-order", verb_any_order},
     {"tx", verb_tx},
     {"priority", verb_priority},
     {"leads", verb_leads},

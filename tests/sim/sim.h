@@ -416,7 +416,6 @@ struct character { /* of a run */
     bool transactions; /* some clients have them */
     bool leases;       /* most of those start with BEGIN IMMEDIATE */
     bool heartbeats;   /* some of them set heartbeat, as rqlite-run does */
-    bool any_order;    /* -write-order=any */
     bool read_leases;
     bool handovers; /* hosts have priorities, and disks of their own speed */
     bool defaults;  /* nodes and clients have the default timeouts, and no others */

@@ -27,17 +27,9 @@ struct ticket {
     uint64_t arrival_ms, serial;
     uint32_t cost_us;
     uint16_t flow;
-    bool skipped; /* it must never be applied */
-    union {
-        struct { /* order_arrival.c */
-            struct list of_user, in_heads;
-            uint64_t position, turn_us;
-        };
-        struct { /* order_any.c */
-            struct list in_flow;
-            struct ticket *successor; /* in its pipeline */
-        };
-    };
+    bool skipped;                  /* it must never be applied */
+    struct list of_user, in_heads; /* order_arrival.c, as the next two */
+    uint64_t position, turn_us;
 };
 
 enum ticket_demand {
@@ -49,8 +41,6 @@ enum ticket_demand {
 
 struct ticket_status {
     enum ticket_demand demand;
-    /* Its client was still waiting at this time. 0: no later time will be confirmed. */
-    uint64_t present_ms;
     bool skippable;
     uint32_t timeout_ms; /* as its client has stated it; 0: none */
 };

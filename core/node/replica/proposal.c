@@ -10,7 +10,7 @@
 #include "core/db/sql/text.h"
 #include "core/fsm/apply/command.h"
 #include "core/fsm/apply/statements.h"
-#include "core/node/write_scheduler/write_order.h"
+#include "core/node/write_scheduler/order_arrival.h"
 
 enum { SHAPE_BYTES = 512, WARN_DELAY_MS = 1000, WARN_INTERVAL_MS = 30000 };
 
@@ -120,7 +120,7 @@ static uint64_t proposal_user(const struct request *c, bool of_launcher)
     return root->must_log || root->kind == REQUEST_LOAD ? TICKET_SHARED : TICKET_NODE;
 }
 
-void proposal_describe(struct request *c, struct proposal_shapes *shapes, bool any_order)
+void proposal_describe(struct request *c, struct proposal_shapes *shapes)
 {
     const struct request *root = request_root(c);
     struct shaping s = {shapes, c->entry_type, SHAPE_BYTES, false};
@@ -134,7 +134,7 @@ void proposal_describe(struct request *c, struct proposal_shapes *shapes, bool a
             statements_each_sql(entry->data, entry->len, proposal_add_sql, &s);
     }
     c->ticket.shape = s.shape;
-    c->ticket.user = any_order ? root->job.who : proposal_user(c, s.of_launcher);
+    c->ticket.user = proposal_user(c, s.of_launcher);
     c->ticket.pipeline = root->caller ? root->caller->pipeline : 0;
 }
 
@@ -167,6 +167,7 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
     const enum caller_state state = caller_state(caller);
     const bool reads = c->entry_type == COMMAND_QUERY;
     struct ticket_status status = {.demand = TICKET_WANTED};
+    uint64_t present_ms = 0; /* its client was still waiting then */
 
     if (request_is_withdrawn(c) || (reads && now_ms >= c->wait_until_ms))
         status.demand = TICKET_VOID;
@@ -176,13 +177,11 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms)
         status.demand = TICKET_GONE;
     else if (state == CALLER_LEFT)
         status.demand = TICKET_LEFT;
-    else if (reads)
-        status.present_ms = now_ms;
     else if (state == CALLER_WAITS && now_ms > CALLER_NOTICE_MS)
-        status.present_ms = caller_present_ms(caller, now_ms - CALLER_NOTICE_MS);
+        present_ms = caller_present_ms(caller, now_ms - CALLER_NOTICE_MS);
     /* A retry must reach the log, which knows the outcome of the first attempt. */
-    status.skippable = status.present_ms > CALLER_UNCONFIRMED_MS && !root->must_log &&
-                       proposal_is_refusable(c);
+    status.skippable =
+        present_ms > CALLER_UNCONFIRMED_MS && !root->must_log && proposal_is_refusable(c);
     if (status.skippable) status.timeout_ms = caller->timeout_ms;
     return status;
 }
@@ -202,21 +201,6 @@ bool proposal_blocks_transaction(const struct scheduler *s, const struct request
             return true;
     }
     return false;
-}
-
-uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms)
-{
-    uint64_t horizon_ms = UINT64_MAX;
-
-    for (const struct ticket *t = NULL; (t = scheduler_next(s, t));) {
-        if (!proposal_is_write(t)) continue;
-        if (LIST_ITEM(t, struct request_execute, base.ticket)->under_lease) return 0;
-        const uint64_t present_ms =
-            t->pipeline ? 0 : proposal_status(t, now_ms).present_ms;
-
-        horizon_ms = MIN(horizon_ms, MAX(t->arrival_ms, present_ms));
-    }
-    return horizon_ms;
 }
 
 /* --- the backlog -------------------------------------------------------------------- */

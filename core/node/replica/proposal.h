@@ -25,7 +25,7 @@ struct proposal_shapes {
 };
 
 /* Fill in c->ticket for scheduler_add(). c->entry_type must be set. */
-void proposal_describe(struct request *c, struct proposal_shapes *shapes, bool any_order);
+void proposal_describe(struct request *c, struct proposal_shapes *shapes);
 /* For scheduler_options.status. */
 struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms);
 
@@ -33,10 +33,8 @@ struct ticket_status proposal_status(const struct ticket *t, uint64_t now_ms);
 bool proposal_is_write(const struct ticket *t);
 /* Whether it may fail with ERR_BUSY, because no later entry relies on it. */
 bool proposal_is_refusable(const struct request *c);
-/* In the default order: whether a waiting write must precede the transaction that `begin` opens. */
+/* Whether a waiting write must precede the transaction that `begin` opens. */
 bool proposal_blocks_transaction(const struct scheduler *s, const struct request *begin);
-/* With -write-order=any: transactions that began before this time may pass all waiting writes. */
-uint64_t proposal_horizon_ms(const struct scheduler *s, uint64_t now_ms);
 
 struct proposal_log {
     struct logger *logger; /* may be NULL */

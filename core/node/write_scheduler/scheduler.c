@@ -5,8 +5,8 @@
 #include <sys/param.h>
 
 #include "core/base/saturating.h"
+#include "core/node/write_scheduler/order_arrival.h"
 #include "core/node/write_scheduler/shedding.h"
-#include "core/node/write_scheduler/write_order.h"
 
 enum {
     UNMEASURED_US = WINDOW_US / 32, /* a few writes of unknown cost are no backlog */
@@ -15,8 +15,7 @@ enum {
 
 struct scheduler {
     struct scheduler_options o;
-    const struct write_order *policy;
-    void *order; /* owned; the policy's state */
+    struct arrival order;
     uint64_t n_waiting, serial, newest_admitted;
     uint64_t review_ms, abandoned, skipped;
     struct scheduler_stats recalled; /* still reported, so that an alert does not flap */
@@ -35,16 +34,12 @@ struct scheduler *scheduler_new(const struct scheduler_options *o)
     list_init(&s->backlog.waiting);
     window_init(&s->backlog.window);
     shedding_init(&s->shedding, &s->backlog);
-    s->policy = o->any_order ? &order_any : &order_arrival;
-    s->order = s->policy->create(&s->backlog);
-    if (s->order) return s;
-    free(s);
-    return NULL;
+    arrival_init(&s->order);
+    return s;
 }
 
 void scheduler_free(struct scheduler *s)
 {
-    if (s) free(s->order);
     free(s);
 }
 
@@ -58,11 +53,10 @@ void scheduler_add(struct scheduler *s, struct ticket *t, uint64_t now_ms)
     t->arrival_ms = now_ms;
     t->serial = ++s->serial;
     t->skipped = false;
-    const bool new_flow = costs_assign_flow(&s->backlog.costs, t);
-
-    if (new_flow) shedding_reset_flow(&s->shedding, t->flow);
+    if (costs_assign_flow(&s->backlog.costs, t))
+        shedding_reset_flow(&s->shedding, t->flow);
     list_push_back(&s->backlog.waiting, &t->by_arrival);
-    s->policy->added(s->order, t, new_flow);
+    arrival_added(&s->order, t);
 }
 
 static void scheduler_unlink(struct scheduler *s, struct ticket *t)
@@ -74,7 +68,7 @@ static void scheduler_unlink(struct scheduler *s, struct ticket *t)
 static void scheduler_remove(struct scheduler *s, struct ticket *t)
 {
     scheduler_unlink(s, t);
-    s->policy->removed(s->order, t);
+    arrival_removed(&s->order, t);
 }
 
 struct ticket *scheduler_evict(struct scheduler *s, uint64_t arrived_by_ms)
@@ -115,14 +109,12 @@ void scheduler_restore(struct scheduler *s, struct ticket *t, uint64_t now_ms)
 
 /* --- the log ------------------------------------------------------------------------ */
 
-static struct ticket *scheduler_take(struct scheduler *s, struct ticket *t,
-                                     uint64_t now_ms)
+static struct ticket *scheduler_take(struct scheduler *s, struct ticket *t)
 {
     struct write_backlog *b = &s->backlog;
-    const bool overtakes = t != scheduler_next(s, NULL);
 
     scheduler_unlink(s, t);
-    s->policy->admitted(s->order, t, overtakes, now_ms);
+    arrival_admitted(&s->order, t);
     costs_admitted(&b->costs, t->flow);
     window_admitted(&b->window, t->cost_us, costs_measured_us(&b->costs, t->flow));
     s->newest_admitted = MAX(s->newest_admitted, t->serial);
@@ -132,7 +124,7 @@ static struct ticket *scheduler_take(struct scheduler *s, struct ticket *t,
 struct ticket *scheduler_admit(struct scheduler *s, uint64_t now_ms)
 {
     while (s->n_waiting) {
-        struct ticket *t = s->policy->choose(s->order, now_ms);
+        struct ticket *t = arrival_choose(&s->order, scheduler_next(s, NULL), now_ms);
         const bool overtakes = t != scheduler_next(s, NULL);
 
         t->cost_us = costs_expected_us(&s->backlog.costs, t->flow, now_ms);
@@ -144,7 +136,7 @@ struct ticket *scheduler_admit(struct scheduler *s, uint64_t now_ms)
             break;
         }
         if (s->n_waiting == 1 || !shedding_is_hopeless(&s->shedding, t, now_ms))
-            return scheduler_take(s, t, now_ms);
+            return scheduler_take(s, t);
         scheduler_remove(s, t);
         shedding_skip(&s->shedding, t);
         s->skipped++;
@@ -158,7 +150,7 @@ struct ticket *scheduler_admit_oldest(struct scheduler *s, uint64_t now_ms)
 
     if (!t) return NULL;
     t->cost_us = costs_expected_us(&s->backlog.costs, t->flow, now_ms);
-    return scheduler_take(s, t, now_ms);
+    return scheduler_take(s, t);
 }
 
 void scheduler_logged(struct scheduler *s, const struct ticket *t, uint64_t index,
@@ -176,8 +168,7 @@ void scheduler_committed(struct scheduler *s, uint64_t index, uint64_t now_ms)
 static void scheduler_note_late_departure(struct scheduler *s,
                                           const struct window_entry *e, uint64_t now_ms)
 {
-    if (!e->waited || s->policy->abandoned || !s->o.was_abandoned ||
-        !s->o.was_abandoned(s->o.host, e->index))
+    if (!e->waited || !s->o.was_abandoned || !s->o.was_abandoned(s->o.host, e->index))
         return;
     const struct ticket t = {
         .user = e->user, .flow = e->flow, .received_ms = e->received_ms};
@@ -191,7 +182,6 @@ void scheduler_applied(struct scheduler *s, uint64_t index, uint64_t now_ms)
         const uint32_t took_us = s->o.took_us(s->o.host, e->index);
 
         costs_applied(&s->backlog.costs, e->flow, took_us, now_ms);
-        if (s->policy->applied) s->policy->applied(s->order, e, took_us);
         scheduler_note_late_departure(s, e, now_ms);
     }
 }
@@ -202,17 +192,6 @@ void scheduler_forget_log(struct scheduler *s)
 }
 
 /* --- clients that give up ----------------------------------------------------------- */
-
-/* A policy that has no remedy for overload relies on skipping. */
-static void scheduler_note_departure(struct scheduler *s, const struct ticket *t,
-                                     uint64_t now_ms)
-{
-    s->abandoned++;
-    if (s->policy->abandoned)
-        s->policy->abandoned(s->order, t, now_ms);
-    else
-        shedding_note_departure(&s->shedding, t, now_ms);
-}
 
 /* Returns the cost of the remaining tickets. */
 static uint64_t scheduler_drop_unwanted(struct scheduler *s, bool stalled,
@@ -231,10 +210,12 @@ static uint64_t scheduler_drop_unwanted(struct scheduler *s, bool stalled,
         next = scheduler_next(s, t);
         if (demand < (backlog ? TICKET_LEFT : stalled ? TICKET_GONE : TICKET_VOID)) {
             work_us += cost_us;
-            if (s->policy->kept) s->policy->kept(s->order, t, work_us, now_ms);
             continue;
         }
-        if (demand != TICKET_VOID) scheduler_note_departure(s, t, now_ms);
+        if (demand != TICKET_VOID) {
+            s->abandoned++;
+            shedding_note_departure(&s->shedding, t, now_ms);
+        }
         scheduler_remove(s, t);
         list_push_back(dropped, &t->by_arrival);
     }
@@ -252,7 +233,6 @@ void scheduler_review(struct scheduler *s, bool stalled, uint64_t now_ms,
     const uint64_t work_us = scheduler_drop_unwanted(s, stalled, now_ms, dropped);
 
     s->abandoned += shedding_review(&s->shedding, now_ms, dropped);
-    if (s->policy->reviewed) s->policy->reviewed(s->order, now_ms);
     s->backlog.work_us = work_us;
 }
 

@@ -15,7 +15,6 @@
 enum { SCHEDULER_REVIEW_MS = 20 };
 
 struct scheduler_options {
-    bool any_order; /* -write-order=any */
     ticket_status_fn *status;
     uint32_t (*took_us)(void *host, uint64_t index);   /* of an applied entry */
     bool (*was_abandoned)(void *host, uint64_t index); /* likewise; may be NULL */

@@ -12,7 +12,17 @@
 #define CORE_NODE_WRITE_SCHEDULER_SHEDDING_H
 
 #include "core/base/departures.h"
-#include "core/node/write_scheduler/write_order.h"
+#include "core/node/write_scheduler/write_costs.h"
+#include "core/node/write_scheduler/write_window.h"
+
+/* The scheduler's state, which shedding only reads. */
+struct write_backlog {
+    struct list waiting; /* tickets, by arrival */
+    uint64_t work_us;    /* their cost at the last review */
+    ticket_status_fn *status;
+    struct write_costs costs;
+    struct write_window window;
+};
 
 enum { SHEDDING_USERS = 251 };
 

@@ -60,15 +60,6 @@ uint32_t costs_measured_us(const struct write_costs *c, uint16_t flow)
     return costs_estimate(c, &c->flows[flow])->cost_us;
 }
 
-/* One sample may be a pause of the process, and only another turn can correct it. */
-bool costs_are_doubtful(const struct write_costs *c, uint16_t flow, uint64_t now_ms)
-{
-    const struct estimate *e = costs_estimate(c, &c->flows[flow]);
-
-    if (e->samples) return e->samples == 1 && e->cost_us <= 2 * WINDOW_US;
-    return c->novel.samples < OWN_SAMPLES || now_ms >= c->novel.fresh_until_ms;
-}
-
 /* A pause of the process inflates one sample. It must neither dominate nor last. */
 static void costs_learn(struct estimate *e, uint32_t took_us, uint64_t now_ms)
 {

@@ -40,7 +40,5 @@ void costs_applied(struct write_costs *c, uint16_t flow, uint32_t took_us,
 uint32_t costs_measured_us(const struct write_costs *c, uint16_t flow); /* 0: unknown */
 /* Without a fresh measurement, this errs on the high side. */
 uint32_t costs_expected_us(const struct write_costs *c, uint16_t flow, uint64_t now_ms);
-/* Whether the expected cost may be far too high. */
-bool costs_are_doubtful(const struct write_costs *c, uint16_t flow, uint64_t now_ms);
 
 #endif

@@ -166,5 +166,4 @@ def test_foreign_keys(node):
 
 
 def test_an_unknown_choice_is_refused_with_the_valid_ones(directory):
-    assert run("-write-order", "fifo", directory) == (1, "", "fatal: -write-order must be arrival or any\n")
     assert run("-adopt-from", "db", directory) == (1, "", "fatal: -adopt-from must be file or log\n")

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from conftest import PATIENCE, read_all, wait_until
-from test_write_backlog import backlog, order  # noqa: F401
+from test_write_backlog import backlog  # noqa: F401
 from write_backlog import COSTLY, SMALL
 
 pytestmark = pytest.mark.exhaustive
@@ -18,7 +18,6 @@ def request(sql):
             f"Content-Length: {len(body)}\r\n\r\n{body}").encode()
 
 
-@pytest.mark.soak("any")
 def test_a_follower_delivers_a_write_whose_client_did_not_wait(cluster, backlog):  # noqa: F811
     with backlog.one_more():
         client = backlog.send(cluster.follower(), SMALL % "unattended", flags=socket.MSG_MORE)
@@ -54,7 +53,7 @@ def test_a_half_closed_write_survives_a_transfer_without_a_backlog(cluster):
         assert b'"rows_affected":1' in read_all(client)
 
 
-@pytest.mark.soak("arrival")
+@pytest.mark.soak
 def test_a_pipelined_write_that_was_given_up_is_not_applied_after_the_next(backlog):  # noqa: F811
     """The close is behind more input than the server reads ahead."""
     with socket.create_connection((backlog.leader.host, backlog.leader.http), PATIENCE) as client:

@@ -1,25 +1,17 @@
 """Writes that wait behind a held one: which are dropped, and in what order the rest is applied."""
 import contextlib
 import socket
-from concurrent.futures import ThreadPoolExecutor
 
 import frames
 import pytest
-from conftest import wait_until
 from test_entries_that_end_nodes import Boom
-from test_write_lease import immediate, wait_lease
 from write_backlog import CANCEL, COSTLY, CROWD, SMALL, Backlog
 
 
-@pytest.fixture(params=["arrival", "any"])
-def order(request):
-    return request.param
-
-
 @pytest.fixture
-def backlog(cluster, directory, order):
+def backlog(cluster, directory):
     boom = Boom(directory)
-    cluster.start(3, *boom.flags, "-write-order", order)
+    cluster.start(3, *boom.flags)
     with contextlib.ExitStack() as stack:
         yield Backlog(cluster.leader(), boom, stack)
 
@@ -38,8 +30,7 @@ def grpc_write(backlog, node, sql):
     return lambda: client.send(frames.frame(frames.RST_STREAM, 0, 1, CANCEL))
 
 
-@pytest.mark.soak("any")
-def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster, backlog, order):
+def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster, backlog):
     nodes = backlog.leader, cluster.follower()
     sockets = [backlog.add(node, SMALL % "given up", path) for node in nodes for path in ("/db/execute", "/db/request", "/v2/pipeline")]
     cancels = [grpc_write(backlog, node, SMALL % "given up") for node in nodes]
@@ -51,7 +42,7 @@ def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster
     backlog.wait("abandoned", 8)
     assert "\nrqlite_write_backlog_abandoned_total 8\n" in backlog.leader.get("/metrics").text
     backlog.leader.wait_log("write backlog: ")
-    small = backlog.add(nodes[1], SMALL % "small", user="other" if order == "arrival" else None)
+    small = backlog.add(nodes[1], SMALL % "small", user="other")
     backlog.age()
     names = backlog.release(small)
     assert "given up" not in names
@@ -60,22 +51,6 @@ def test_writes_that_were_given_up_are_dropped_and_a_small_one_overtakes(cluster
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("order", ["any"])
-def test_begin_immediate_does_not_wait_for_the_backlog(backlog):
-    def transact():
-        return immediate(backlog.leader).rows("SELECT count(*) FROM t")[0][0]
-
-    with ThreadPoolExecutor(1) as pool:
-        seen = pool.submit(transact)
-        wait_lease(backlog.leader, waiting=1)
-        wait_until(lambda: backlog.leader.get("/db/activity").text.count('"lease"') > CROWD, "the backlog to be deferred")
-        assert backlog.status()["waiting"] >= CROWD
-        assert backlog.release() == ["crowd"] * CROWD
-        assert seen.result() < CROWD
-
-
-@pytest.mark.soak
-@pytest.mark.exhaustive("any")
 def test_a_write_on_a_half_closed_connection_keeps_its_place(backlog):
     with backlog.one_more():
         first = backlog.send(backlog.leader, COSTLY % "first", flags=socket.MSG_MORE)  # leaves with the FIN
@@ -87,7 +62,6 @@ def test_a_write_on_a_half_closed_connection_keeps_its_place(backlog):
 
 
 @pytest.mark.exhaustive
-@pytest.mark.soak("any")
 def test_a_write_given_up_at_a_frozen_follower_is_not_applied_after_the_next(cluster, backlog):
     follower = cluster.follower()
     first = backlog.add(follower, COSTLY % "first")

@@ -71,17 +71,16 @@ def test_a_write_stays_behind_requests_that_may_read_or_write(node):
         assert stored(node, 400) == list(range(400))
 
 
-@pytest.mark.parametrize("order, login", [("arrival", "b:"), ("any", "a:")])
-def test_a_write_passes_unrelated_requests_that_wait_for_a_read_slot(node, directory, order, login):
+def test_a_write_passes_unrelated_requests_that_wait_for_a_read_slot(node, directory):
     boom = Boom(directory)
-    node.start(*boom.flags, "-write-order", order)
+    node.start(*boom.flags)
     with contextlib.ExitStack() as stack, frames.Client(node.http) as client:
         backlog = Backlog(node, boom, stack, crowd=0)
         waiting = backlog.status()["waiting"]
         client.send(*(request(2 * i + 1, MIXED, SMALL % i, "a:") for i in range(150)))
         backlog.wait("waiting", waiting + 100)
         with backlog.one_more():
-            client.send(request(301, JSON, SMALL % 150, login))
+            client.send(request(301, JSON, SMALL % 150, "b:"))
         backlog.release()
         assert sorted(stored(node, 151)) == list(range(151))
 

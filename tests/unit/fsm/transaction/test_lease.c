@@ -49,12 +49,10 @@ static uint64_t on_backlog_since_ms(void *host)
     return f.backlog_since_ms;
 }
 
-static struct request *on_recall(void *host, const struct request *waiter,
-                                 uint64_t *horizon_ms)
+static struct request *on_recall(void *host, const struct request *waiter)
 {
     (void)host;
     if (waiter->since_ms >= f.horizon_ms) return NULL;
-    *horizon_ms = f.horizon_ms;
     f.backlog_since_ms = 0;
     f.writes[0].base.next = NULL;
     record('<');

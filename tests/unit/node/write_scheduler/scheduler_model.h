@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
  * A model for the write scheduler: clients, a log with a latency, and a batching applier.
- * For -write-order=any, define ANY_ORDER as true first.
  */
 #ifndef TESTS_UNIT_NODE_WRITE_SCHEDULER_SCHEDULER_MODEL_H
 #define TESTS_UNIT_NODE_WRITE_SCHEDULER_SCHEDULER_MODEL_H
@@ -17,10 +16,6 @@
 #include <cmocka.h>
 
 #include "core/node/write_scheduler/scheduler.h"
-
-#ifndef ANY_ORDER
-#define ANY_ORDER false
-#endif
 
 enum { WRITES = 20000, HEAVY_US = 80000, SMALL_US = 100, NOTICE_MS = 200 };
 
@@ -51,8 +46,7 @@ static inline struct ticket_status status(const struct ticket *t, uint64_t now_m
     if (w->keeps_place || w->demand) return (struct ticket_status){.demand = w->demand};
     if (w->timeout_ms && known_ms >= w->sent_ms + w->timeout_ms)
         return (struct ticket_status){.demand = TICKET_LEFT};
-    return (struct ticket_status){
-        .present_ms = known_ms, .skippable = true, .timeout_ms = w->stated_ms};
+    return (struct ticket_status){.skippable = true, .timeout_ms = w->stated_ms};
 }
 
 static inline uint32_t took_us(void *host, uint64_t index)
@@ -71,10 +65,8 @@ static inline void begin(uint64_t latency_ms)
 {
     scheduler_free(m.s);
     memset(&m, 0, offsetof(struct model, writes));
-    m.s = scheduler_new(&(struct scheduler_options){.any_order = ANY_ORDER,
-                                                    .status = status,
-                                                    .took_us = took_us,
-                                                    .was_abandoned = was_abandoned});
+    m.s = scheduler_new(&(struct scheduler_options){
+        .status = status, .took_us = took_us, .was_abandoned = was_abandoned});
     m.now_ms = 100000;
     m.latency_ms = latency_ms;
 }

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
 /* The write scheduler in its default order. */
-#define ANY_ORDER false
 #include "tests/unit/node/write_scheduler/scheduler_model.h"
 
 enum { ALICE = 10, BOB };
