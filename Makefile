@@ -62,7 +62,7 @@ PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run frozen build/frozen/% test jdbc install-jdbc test-jdbc bench-jdbc test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run frozen build/frozen/% test jdbc install-jdbc test-jdbc bench-jdbc test-affected test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 BUILDS    := $(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all))
 include deploy/build/system.mk
 ifneq ($(BUILDS),)

@@ -12,8 +12,10 @@ test: deps-test ## install dependencies, build, run the quick tier (T=name filte
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
 test-exhaustive: deps-exhaustive ## what `make test` leaves out: exhaustive and mixed-version cases, mutants (T=name)
 	@TIER=exhaustive VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-tests
-test-release: deps-exhaustive ## the checks of a release that have not yet passed on this commit (PARTS=names or status; T=name)
+test-release: deps-exhaustive ## the checks of a release that have not yet passed on their present inputs (PARTS=names or status; T=name)
 	@T="$(T)" bash tests/lib/run-release $(PARTS)
+test-affected: ## the stages of CI that your changes affect (BASE=commit; default: the upstream branch)
+	@bash tests/lib/run-affected '$(or $(BASE),@{upstream})'
 test-soak: deps-exhaustive ## the soak tier's parts of test-release (T=name)
 	@T="$(T)" bash tests/lib/run-release soak
 

@@ -1,4 +1,4 @@
-"""`make test-release` records which parts passed on which commit."""
+"""`make test-release` records which parts passed on which inputs, and `make test-affected` chooses stages by them."""
 import os
 import shutil
 import subprocess
@@ -10,6 +10,7 @@ from tiers import TESTS, nested_environment
 pytestmark = pytest.mark.exhaustive
 
 MAKEFILE = """
+lint test test-exhaustive test-jdbc test-sanitizers: ; @true
 test-dist: ; @test -z "$$BROKEN"
 test-clients: ; @echo "$(CLIENT_TESTS)" >>build/files
 all unit-build build/release/tests/sim/sim build/release/tests/sim/sim-mutants asan tsan fuzz: ; @true
@@ -25,13 +26,20 @@ class Project:
         self.env = {"PATH": os.environ["PATH"], "RQLITED_CACHE": str(directory / "cache")}
         lib = self.root / "tests/lib"
         lib.mkdir(parents=True)
-        shutil.copy(TESTS / "lib/run-release", lib)
+        for script in "run-release", "run-affected", "inputs":
+            shutil.copy(TESTS / "lib" / script, lib)
         for runner in ("run-unit", "run-sim"):
             (lib / runner).touch()
         (lib / "run-e2e").write_text('echo "${@#$PWD/}" >>build/files')
         (self.root / "Makefile").write_text(MAKEFILE)
         (self.root / ".gitignore").write_text("build\n")
         self.commit()
+
+    def change(self, path):
+        (self.root / path).parent.mkdir(parents=True, exist_ok=True)
+        with open(self.root / path, "a") as file:
+            file.write("more\n")
+        return self
 
     def commit(self):
         subprocess.run("git init -q && git add . && git -c user.name=test -c user.email=test@example.com commit -qm change --allow-empty",
@@ -55,9 +63,31 @@ def test_a_second_run_repeats_only_what_has_not_passed(tmp_path):
     assert rows["archives"] == "failed" and rows["pgo"].startswith("passed")
     ran, rows = project.run()
     assert ran - {"soak-deploy", "soak-image"} == {"archives"} and rows["archives"].startswith("passed")
-    project.commit()
+    project.change("core/a.c").commit()
     ran, rows = project.run("status")
     assert not ran and rows["archives"].startswith("not run last passed on")
+
+
+def test_a_commit_voids_only_the_parts_that_use_its_files(tmp_path):
+    project = Project(tmp_path)
+    parts = ["archives", "pgo", "soak-sim", "sqlite-json"]
+    for path, voided in [("core/a.c", parts), ("docs/a.md", []), ("core/a.md", []), ("tests/sim/a.c", ["archives", "soak-sim"]),
+                         ("cli/a.c", ["archives"])]:
+        project.change(path).commit()
+        rows = project.run("status")[1]
+        assert [part for part in parts if rows[part].startswith("not run")] == voided, path
+        if voided:
+            project.run(*voided)
+
+
+@pytest.mark.parametrize(("path", "more"), [
+    ("docs/a.md", ["test-exhaustive T=test_manual"]), ("clients/java/A.java", ["test-clients", "test-jdbc", "test-released-clients"]),
+    ("core/a.c", ["test-exhaustive", "test-clients", "test-jdbc", "test-released-clients", "test-sanitizers"])])
+def test_only_the_affected_stages_run(tmp_path, path, more):
+    project = Project(tmp_path).change(path)
+    (project.root / "build").mkdir()
+    done = subprocess.run(["bash", "tests/lib/run-affected", "HEAD"], cwd=project.root, env=project.env, capture_output=True, text=True, check=True)
+    assert done.stdout.splitlines() == ["=== make " + stage for stage in ["lint", "test", *more]]
 
 
 def test_a_filtered_run_and_a_changed_tree_are_not_recorded(tmp_path):
