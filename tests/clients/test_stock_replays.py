@@ -1,8 +1,10 @@
 """A new leader reserves time for replays only if a transaction may need it."""
 import time
+from contextlib import closing
 
 import grpc
 import pytest
+import rqlited
 from conftest import wait_until
 from stock_stubs import RunConnection, abrupt_end, with_old_node  # noqa: F401 (a fixture)
 
@@ -70,6 +72,14 @@ def test_a_client_that_never_replays_causes_no_reservation(cluster):
     db()
     transfer(cluster, leader)
     assert refusals(cluster) == 0
+
+
+def test_the_python_driver_causes_no_reservation(cluster):
+    leader = start(cluster)
+    with closing(rqlited.connect(f"{leader.host}:{leader.http}")) as db:
+        db.execute(INSERT)
+        transfer(cluster, leader)
+        assert refusals(cluster) == 0
 
 
 def test_a_client_that_never_replays_ignores_a_reservation(cluster):
