@@ -96,11 +96,11 @@ static json_t *users_row(const json_t *user)
 {
     const char *expires = json_string_value(json_object_get(user, "expires"));
     struct buf perms = {};
-    json_t *one;
-    size_t i;
+    const json_t *list = json_object_get(user, "perms");
 
-    json_array_foreach(json_object_get(user, "perms"), i, one) buf_printf(
-        &perms, "%s%s", i ? " " : "", json_is_string(one) ? json_string_value(one) : "");
+    for (size_t i = 0; json_is_string(json_array_get(list, i)); i++)
+        buf_printf(&perms, "%s%s", i ? " " : "",
+                   json_string_value(json_array_get(list, i)));
     buf_append_u8(&perms, 0);
     json_t *row = json_pack("[Oss]", json_object_get(user, "username"),
                             buf_error(&perms) ? NULL : (const char *)perms.data,
@@ -116,14 +116,13 @@ void command_users(struct session *s, const char *arg)
         session_fail(s, "usage: .users");
         return;
     }
-    json_t *users = session_get_json(s, "users"), *rows = json_array(), *user;
+    json_t *users = session_get_json(s, "users"), *rows = json_array();
     json_t *result = json_pack("{s[sss]so}", "columns", "user", "permissions", "expires",
                                "values", rows);
     bool failed = !result;
-    size_t i;
 
-    json_array_foreach(users, i, user) failed =
-        failed || json_array_append_new(rows, users_row(user));
+    for (size_t i = 0; i < json_array_size(users) && !failed; i++)
+        failed = json_array_append_new(rows, users_row(json_array_get(users, i)));
     if (failed)
         session_fail(s, "out of memory");
     else if (users)

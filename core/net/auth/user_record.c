@@ -48,25 +48,28 @@ static enum err user_record_set_perms(json_t *user, const struct change *c,
 {
     const json_t *added[] = {c->perms ? c->perms : json_object_get(user, "perms"),
                              c->grant};
-    json_t *perms = json_array(), *one;
+    json_t *perms = json_array();
     bool failed = false;
-    size_t i;
 
-    for (size_t list = 0; list < sizeof added / sizeof *added; list++)
-        json_array_foreach(added[list], i, one) if (user_record_find(perms, one) ==
-                                                    json_array_size(perms)) failed |=
-            json_array_append(perms, one) != 0;
+    for (size_t list = 0; list < sizeof added / sizeof *added; list++) {
+        for (size_t i = 0; i < json_array_size(added[list]); i++) {
+            json_t *one = json_array_get(added[list], i);
+
+            if (user_record_find(perms, one) == json_array_size(perms))
+                failed |= json_array_append(perms, one) != 0;
+        }
+    }
     if (json_object_set_new(user, "perms", perms) || failed)
         return why_set(why, ERR_NOMEM, "out of memory");
-    /* A typo must not look like a revocation. */
-    json_array_foreach(c->revoke, i, one) if (
-        json_array_remove(
-            perms,
-            user_record_find(
-                perms,
-                one))) return why_set(why, ERR_INVALID,
-                                      "the user does not have the permission \"%.80s\"",
-                                      json_is_string(one) ? json_string_value(one) : "");
+    for (size_t i = 0; i < json_array_size(c->revoke); i++) {
+        const json_t *one = json_array_get(c->revoke, i);
+
+        /* A typo must not look like a revocation. */
+        if (json_array_remove(perms, user_record_find(perms, one)))
+            return why_set(why, ERR_INVALID,
+                           "the user does not have the permission \"%.80s\"",
+                           json_is_string(one) ? json_string_value(one) : "");
+    }
     return ERR_OK;
 }
 
