@@ -319,6 +319,7 @@ void router_submit(struct router *router, struct request *q)
         return;
     case REQUEST_ACTIVITY:
     case REQUEST_ASSIGN_ROLE:
+    case REQUEST_USERS:
     case REQUEST_KINDS: break;
     }
     fail_msg("no such request");
