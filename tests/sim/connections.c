@@ -5,6 +5,7 @@
  * Each operation inserts one row, with the connection's last_insert_rowid() and possibly a
  * value from its TEMP table or a call table. Responses get lost, and clients retry at any node. In the end,
  * an acknowledged row exists once with those values, a refused one does not, and none twice.
+ * Some operations read the counter first, and send their row and an increment with COMMIT.
  *
  * Other clients lock as rqlite-run does. Two increment a counter by what they read on a kept
  * snapshot, and two append to a queue with ordered rowids. Every read checks that no increment
@@ -55,6 +56,7 @@ struct sim_connection {
     enum stage stage;
     uint64_t snapshot; /* its index, or 0 */
     int64_t counter;   /* on that snapshot */
+    bool defers;       /* the operation's writes go with its COMMIT */
     bool blind; /* the transaction has not read it, so only the lease protects it */
 };
 
@@ -171,6 +173,7 @@ static void reconnect(struct sim_connection *c)
 {
     c->state_len = 0;
     c->operation = NULL;
+    c->defers = false;
     if (c->stage != CHAIN) {
         start_stage(c, SETUP,
                     "CREATE TABLE IF NOT EXISTS queue(v);"
@@ -201,10 +204,25 @@ static void start_operation(struct sim_connection *c, int64_t previous)
     if (all->n == OPERATIONS) return;
     c->operation = &all->operations[all->n];
     *c->operation = (struct operation){.previous = previous, .owner = c - all->clients};
+    c->defers = all->n % 4 == 1;
     snprintf(
         c->sql, sizeof c->sql,
         "%sINSERT INTO chain SELECT %zu, last_insert_rowid(), %s%s", form[0], all->n++,
         !has_temp(c) || rand_below(&c->w->transacts, 2) ? own : "id FROM me", form[1]);
+    if (c->defers) snprintf(c->sql, sizeof c->sql, "BEGIN CONCURRENT;" READ_SQL);
+    start_request(c);
+}
+
+/* In every fifth, the last write fails, which must undo the others. */
+static void commit_deferred(struct sim_connection *c, int64_t counter)
+{
+    const ptrdiff_t number = c->operation - c->w->connections->operations;
+
+    snprintf(c->sql, sizeof c->sql,
+             "INSERT INTO chain SELECT %td, last_insert_rowid(), %s;"
+             "UPDATE counter SET n = %" PRId64 ", writes = writes + 1;%sCOMMIT",
+             number, c->id, counter + 1,
+             number % 5 ? "" : "UPDATE counter SET n = json('{');");
     start_request(c);
 }
 
@@ -217,6 +235,10 @@ static void attempt_succeeded(struct sim_connection *c, struct attempt *a)
     memcpy(c->state, state.data, c->state_len = state.len);
     if (c->stage != CHAIN) {
         continue_locking(c, a);
+        return;
+    }
+    if (!state_is_autocommit(s) && c->defers) {
+        commit_deferred(c, a->counter);
         return;
     }
     if (!state_is_autocommit(s)) {
@@ -373,6 +395,7 @@ static void attempt_begin(struct sim *w, struct event *e)
                  .in = &a->message,
                  .may_read = true,
                  .may_write = true,
+                 .deferred_writes = c->defers && !strstr(c->sql, "BEGIN"),
                  .commit_index = router_commit_index(h->router),
                  .arena = &a->arena,
                  .sink = &a->sink}};

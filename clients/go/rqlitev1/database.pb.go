@@ -830,6 +830,11 @@ type RunRequest struct {
 	Describe bool `protobuf:"varint,21,opt,name=describe,proto3" json:"describe,omitempty"`
 	// A statement that would write fails, as in Query.
 	QueryOnly bool `protobuf:"varint,22,opt,name=query_only,json=queryOnly,proto3" json:"query_only,omitempty"`
+	// The statements are an optional BEGIN, writes and COMMIT, and the client will
+	// give up the transaction if a write fails. With Connection.may_defer, each
+	// INSERT, UPDATE or DELETE then runs only in the commit, on the latest data.
+	// Its failure, or that of a deferred foreign key, rolls the transaction back.
+	DeferredWrites bool `protobuf:"varint,44,opt,name=deferred_writes,json=deferredWrites,proto3" json:"deferred_writes,omitempty"`
 	// The client keeps its write lease with heartbeats, which are requests with
 	// this field and no statements. A wait for the lease may fail with LOCKED.
 	Heartbeat bool `protobuf:"varint,23,opt,name=heartbeat,proto3" json:"heartbeat,omitempty"`
@@ -1076,6 +1081,13 @@ func (x *RunRequest) GetDescribe() bool {
 func (x *RunRequest) GetQueryOnly() bool {
 	if x != nil {
 		return x.QueryOnly
+	}
+	return false
+}
+
+func (x *RunRequest) GetDeferredWrites() bool {
+	if x != nil {
+		return x.DeferredWrites
 	}
 	return false
 }
@@ -1363,7 +1375,10 @@ type Connection struct {
 	// last change in the snapshot that was read. 0 if there is none yet.
 	ReadIndex uint64 `protobuf:"varint,10,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
 	// The log index of the call's last write; 0 if it made none.
-	WriteIndex    uint64 `protobuf:"varint,11,opt,name=write_index,json=writeIndex,proto3" json:"write_index,omitempty"`
+	WriteIndex uint64 `protobuf:"varint,11,opt,name=write_index,json=writeIndex,proto3" json:"write_index,omitempty"`
+	// The next request may have several writes before a query, or before COMMIT with
+	// deferred_writes, and is still safe to retry. Version 2.0 and older omit it.
+	MayDefer      bool `protobuf:"varint,12,opt,name=may_defer,json=mayDefer,proto3" json:"may_defer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1473,6 +1488,13 @@ func (x *Connection) GetWriteIndex() uint64 {
 		return x.WriteIndex
 	}
 	return 0
+}
+
+func (x *Connection) GetMayDefer() bool {
+	if x != nil {
+		return x.MayDefer
+	}
+	return false
 }
 
 type Description struct {
@@ -3188,7 +3210,7 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"\x0fbusy_timeout_ms\x18\n" +
 	" \x01(\x11R\rbusyTimeoutMs\x12\x16\n" +
 	"\x06packed\x18\v \x01(\bR\x06packed\x12\x10\n" +
-	"\x03tag\x18\f \x01(\tR\x03tag\"\x91\f\n" +
+	"\x03tag\x18\f \x01(\tR\x03tag\"\xba\f\n" +
 	"\n" +
 	"RunRequest\x124\n" +
 	"\n" +
@@ -3218,7 +3240,8 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"\x05close\x18\x14 \x01(\bR\x05close\x12\x1a\n" +
 	"\bdescribe\x18\x15 \x01(\bR\bdescribe\x12\x1d\n" +
 	"\n" +
-	"query_only\x18\x16 \x01(\bR\tqueryOnly\x12\x1c\n" +
+	"query_only\x18\x16 \x01(\bR\tqueryOnly\x12'\n" +
+	"\x0fdeferred_writes\x18, \x01(\bR\x0edeferredWrites\x12\x1c\n" +
 	"\theartbeat\x18\x17 \x01(\bR\theartbeat\x12\x16\n" +
 	"\x06replay\x18\x18 \x01(\bR\x06replay\x12#\n" +
 	"\rnever_replays\x18+ \x01(\bR\fneverReplays\x12%\n" +
@@ -3255,7 +3278,7 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"invocation\x18\x01 \x01(\fR\n" +
 	"invocation\x12(\n" +
 	"\x06result\x18\x02 \x01(\v2\x10.rqlite.v1.ValueR\x06result\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"\xd8\x02\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\"\xf5\x02\n" +
 	"\n" +
 	"Connection\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\fR\x05state\x12\x1e\n" +
@@ -3273,7 +3296,8 @@ const file_rqlite_v1_database_proto_rawDesc = "" +
 	"read_index\x18\n" +
 	" \x01(\x04R\treadIndex\x12\x1f\n" +
 	"\vwrite_index\x18\v \x01(\x04R\n" +
-	"writeIndex\"\xbf\x01\n" +
+	"writeIndex\x12\x1b\n" +
+	"\tmay_defer\x18\f \x01(\bR\bmayDefer\"\xbf\x01\n" +
 	"\vDescription\x12\x1e\n" +
 	"\n" +
 	"parameters\x18\x01 \x03(\tR\n" +

@@ -105,7 +105,7 @@ class Request(_message.Message):
     def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., session: _Optional[_Union[Session, _Mapping]] = ..., begin: _Optional[bool] = ..., idempotency_key: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., tag: _Optional[str] = ...) -> None: ...
 
 class RunRequest(_message.Message):
-    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "heartbeat", "replay", "never_replays", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
+    __slots__ = ("statements", "atomic", "state", "settings", "connection_id", "level", "freshness_ms", "freshness_strict", "db_timeout_ms", "busy_timeout_ms", "packed", "serial", "retry", "concurrent", "binding", "dollar_numbers", "transaction_temp", "abort", "detach", "close", "describe", "query_only", "deferred_writes", "heartbeat", "replay", "never_replays", "schema_version", "time_ns", "seed", "functions", "calls", "keep_snapshot", "snapshot_index", "needs_lease", "ordered_rowids", "many_parameters", "like_skips_blobs", "like_pattern_limit", "trigger_depth_limit", "discarded_changes", "changed_since", "column_origins", "random_key", "ignores_time_zone")
     class Binding(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         LENIENT: _ClassVar[RunRequest.Binding]
@@ -136,6 +136,7 @@ class RunRequest(_message.Message):
     CLOSE_FIELD_NUMBER: _ClassVar[int]
     DESCRIBE_FIELD_NUMBER: _ClassVar[int]
     QUERY_ONLY_FIELD_NUMBER: _ClassVar[int]
+    DEFERRED_WRITES_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
     REPLAY_FIELD_NUMBER: _ClassVar[int]
     NEVER_REPLAYS_FIELD_NUMBER: _ClassVar[int]
@@ -179,6 +180,7 @@ class RunRequest(_message.Message):
     close: bool
     describe: bool
     query_only: bool
+    deferred_writes: bool
     heartbeat: bool
     replay: bool
     never_replays: bool
@@ -200,7 +202,7 @@ class RunRequest(_message.Message):
     column_origins: bool
     random_key: bytes
     ignores_time_zone: bool
-    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., serial: _Optional[int] = ..., retry: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: _Optional[bool] = ..., transaction_temp: _Optional[bool] = ..., abort: _Optional[bool] = ..., detach: _Optional[bool] = ..., close: _Optional[bool] = ..., describe: _Optional[bool] = ..., query_only: _Optional[bool] = ..., heartbeat: _Optional[bool] = ..., replay: _Optional[bool] = ..., never_replays: _Optional[bool] = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: _Optional[bool] = ..., snapshot_index: _Optional[int] = ..., needs_lease: _Optional[bool] = ..., ordered_rowids: _Optional[bool] = ..., many_parameters: _Optional[bool] = ..., like_skips_blobs: _Optional[bool] = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: _Optional[bool] = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: _Optional[bool] = ...) -> None: ...
+    def __init__(self, statements: _Optional[_Iterable[_Union[Statement, _Mapping]]] = ..., atomic: _Optional[bool] = ..., state: _Optional[bytes] = ..., settings: _Optional[str] = ..., connection_id: _Optional[str] = ..., level: _Optional[_Union[Level, str]] = ..., freshness_ms: _Optional[int] = ..., freshness_strict: _Optional[bool] = ..., db_timeout_ms: _Optional[int] = ..., busy_timeout_ms: _Optional[int] = ..., packed: _Optional[bool] = ..., serial: _Optional[int] = ..., retry: _Optional[bool] = ..., concurrent: _Optional[bool] = ..., binding: _Optional[_Union[RunRequest.Binding, str]] = ..., dollar_numbers: _Optional[bool] = ..., transaction_temp: _Optional[bool] = ..., abort: _Optional[bool] = ..., detach: _Optional[bool] = ..., close: _Optional[bool] = ..., describe: _Optional[bool] = ..., query_only: _Optional[bool] = ..., deferred_writes: _Optional[bool] = ..., heartbeat: _Optional[bool] = ..., replay: _Optional[bool] = ..., never_replays: _Optional[bool] = ..., schema_version: _Optional[int] = ..., time_ns: _Optional[int] = ..., seed: _Optional[int] = ..., functions: _Optional[_Iterable[str]] = ..., calls: _Optional[_Iterable[_Union[Call, _Mapping]]] = ..., keep_snapshot: _Optional[bool] = ..., snapshot_index: _Optional[int] = ..., needs_lease: _Optional[bool] = ..., ordered_rowids: _Optional[bool] = ..., many_parameters: _Optional[bool] = ..., like_skips_blobs: _Optional[bool] = ..., like_pattern_limit: _Optional[int] = ..., trigger_depth_limit: _Optional[int] = ..., discarded_changes: _Optional[int] = ..., changed_since: _Optional[int] = ..., column_origins: _Optional[bool] = ..., random_key: _Optional[bytes] = ..., ignores_time_zone: _Optional[bool] = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ("function", "arguments")
@@ -221,7 +223,7 @@ class Call(_message.Message):
     def __init__(self, invocation: _Optional[bytes] = ..., result: _Optional[_Union[Value, _Mapping]] = ..., error: _Optional[str] = ...) -> None: ...
 
 class Connection(_message.Message):
-    __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final", "read_index", "write_index")
+    __slots__ = ("state", "autocommit", "last_insert_rowid", "changes", "total_changes", "read_only", "has_temp", "temp_lost", "final", "read_index", "write_index", "may_defer")
     STATE_FIELD_NUMBER: _ClassVar[int]
     AUTOCOMMIT_FIELD_NUMBER: _ClassVar[int]
     LAST_INSERT_ROWID_FIELD_NUMBER: _ClassVar[int]
@@ -233,6 +235,7 @@ class Connection(_message.Message):
     FINAL_FIELD_NUMBER: _ClassVar[int]
     READ_INDEX_FIELD_NUMBER: _ClassVar[int]
     WRITE_INDEX_FIELD_NUMBER: _ClassVar[int]
+    MAY_DEFER_FIELD_NUMBER: _ClassVar[int]
     state: bytes
     autocommit: bool
     last_insert_rowid: int
@@ -244,7 +247,8 @@ class Connection(_message.Message):
     final: bool
     read_index: int
     write_index: int
-    def __init__(self, state: _Optional[bytes] = ..., autocommit: _Optional[bool] = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: _Optional[bool] = ..., has_temp: _Optional[bool] = ..., temp_lost: _Optional[bool] = ..., final: _Optional[bool] = ..., read_index: _Optional[int] = ..., write_index: _Optional[int] = ...) -> None: ...
+    may_defer: bool
+    def __init__(self, state: _Optional[bytes] = ..., autocommit: _Optional[bool] = ..., last_insert_rowid: _Optional[int] = ..., changes: _Optional[int] = ..., total_changes: _Optional[int] = ..., read_only: _Optional[bool] = ..., has_temp: _Optional[bool] = ..., temp_lost: _Optional[bool] = ..., final: _Optional[bool] = ..., read_index: _Optional[int] = ..., write_index: _Optional[int] = ..., may_defer: _Optional[bool] = ...) -> None: ...
 
 class Description(_message.Message):
     __slots__ = ("parameters", "read_only", "tables")
