@@ -28,6 +28,7 @@ const sharedTextBytes = 256
 type batch struct {
 	columns   columns
 	statement uint64
+	written   result
 	err       *Error
 
 	kinds []byte
@@ -48,6 +49,10 @@ func (b *batch) parse(message []byte, known columnCache) (ok bool) {
 			return false
 		case 4<<3 | delimited:
 			f.bad = b.kinds != nil || !b.parseRows(f.bytes)
+		case 5<<3 | varint:
+			b.written.lastInsertID = int64(f.number)
+		case 6<<3 | varint:
+			b.written.rowsAffected = int64(f.number)
 		case 7<<3 | delimited:
 			b.err = parseError(f.bytes)
 			f.bad = b.err == nil

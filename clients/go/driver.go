@@ -96,16 +96,39 @@ const transactAttempts = 10
 // Transact runs work in an optimistic transaction and commits it. After a conflict
 // it runs work again under the write lease, up to ten times in all.
 // With Config.Locking or at READ COMMITTED, every attempt is of that kind instead.
+//
+// Without row locks, the first attempt defers INSERT, UPDATE and DELETE: Exec returns at once, and the
+// write travels with the next query, the commit, or a call on its Result. If such a write fails, work
+// runs once more without deferral, and then gets the error from that Exec.
 func Transact(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
 	ctx = context.WithValue(ctx, concurrentKey{}, true)
+	err := transactDeferring(ctx, db, work)
 	for attempt := 1; ; attempt++ {
-		err := transactOnce(ctx, db, work)
 		if attempt == transactAttempts || !(errors.Is(err, ErrConflict) || errors.Is(err, ErrLocked)) {
 			return err
 		}
 		backoff(ctx, attempt)
 		ctx = context.WithValue(ctx, retryKey{}, true)
+		err = transactOnce(ctx, db, work)
 	}
+}
+
+func transactDeferring(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {
+	d := &deferral{}
+	err := transactOnce(context.WithValue(ctx, deferralKey{}, d), db, func(tx *sql.Tx) error {
+		err := work(tx)
+		if err != nil && len(d.pending) > 0 { // their error would have come first
+			_, earlier := tx.ExecContext(context.WithValue(ctx, flushKey{}, true), "")
+			if d.failure != nil && ctx.Err() == nil {
+				return earlier
+			}
+		}
+		return err
+	})
+	if d.failure == errDeferredWrite {
+		return transactOnce(ctx, db, work)
+	}
+	return err
 }
 
 func transactOnce(ctx context.Context, db *sql.DB, work func(*sql.Tx) error) error {

@@ -34,6 +34,7 @@ var (
 
 const (
 	sqliteBusy       = 5
+	sqliteInterrupt  = 9
 	sqliteConstraint = 19
 	sqliteAuth       = 23
 	sqliteRange      = 25

@@ -39,6 +39,7 @@ const (
 	fieldQueryOnly       = 22
 	fieldHeartbeat       = 23
 	fieldNeverReplays    = 43
+	fieldDeferredWrites  = 44
 )
 
 func appendHeartbeat(b []byte, on bool) []byte {
@@ -99,8 +100,15 @@ func (c *conn) statementRequest(ctx context.Context, query string, args []driver
 	b := appendVarint(c.request(ctx), fieldBinding, uint64(binding))
 	b = appendFlag(b, fieldQueryOnly, c.tx.readOnly)
 	b = appendHeartbeat(b, c.announcesHeartbeats(query))
+	b = appendFlag(b, fieldDeferredWrites, c.tx.deferral.isDue())
 	if c.tx.begin != "" {
 		b, _ = appendStatement(b, c.tx.begin, nil)
+	}
+	if d := c.tx.deferral; d.isDue() {
+		b = append(b, d.statements...)
+		if query == "" && len(args) == 0 {
+			return b, nil
+		}
 	}
 	return appendStatement(b, query, args)
 }

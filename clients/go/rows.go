@@ -32,6 +32,8 @@ type rows struct {
 	lazyBegin bool // the request's first statement is the driver's BEGIN
 	began     bool // which succeeded
 	failed    bool
+	deferred  int      // writes that follow it, or begin the request
+	written   []result // of those that have succeeded
 
 	// reusable is the call whose buffer the batches point into, until the application gets a blob from it.
 	reusable *rpc.Call
@@ -126,6 +128,10 @@ func (r *rows) add(b batch) (ok bool) {
 	if r.lazyBegin && b.statement == 0 && b.err == nil {
 		r.began = true
 		return len(b.kinds) == 0
+	}
+	if len(r.written) < r.deferred && b.err == nil {
+		r.written = append(r.written, b.written)
+		return len(b.columns) == 0
 	}
 	if r.columns == nil && len(b.columns) > 0 {
 		r.columns = b.columns

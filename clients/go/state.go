@@ -7,6 +7,7 @@ type connState struct {
 	opaque                                         []byte
 	lastInsertRowid, changes, totalChanges         int64
 	autocommit, readOnly, hasTemp, tempLost, final bool
+	mayDefer                                       bool
 }
 
 // parse leaves opaque pointing into the message. A malformed message leaves the state empty.
@@ -33,6 +34,8 @@ func (s *connState) parse(message []byte) (ok bool) {
 			s.tempLost = f.number != 0
 		case 9<<3 | varint:
 			s.final = f.number != 0
+		case 12<<3 | varint:
+			s.mayDefer = f.number != 0
 		}
 	}
 	if f.bad || len(s.opaque) == 0 {

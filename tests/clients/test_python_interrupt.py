@@ -87,8 +87,9 @@ def test_cancelled_transaction_is_not_retried(node, db):
     attempts = []
 
     def work(*_):
-        attempts.append(db.execute("INSERT INTO t VALUES(1)"))
+        attempts.append(db.execute("INSERT INTO t VALUES(1)").rowcount)  # which sends the write
         cancel(node, wait_listed(node, "INSERT", "idle"))
+        db.execute("INSERT INTO t VALUES(2)")
         db.commit()
     with pytest.raises(rqlited.OperationalError, match="transaction cancelled"):
         db.transact(work)

@@ -6,9 +6,11 @@ import sqlite3
 import weakref
 from collections import deque
 from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from typing import Any
 
 from . import _options, _sql, _values, errors
+from ._deferral import Deferral, Write
 from ._functions import Functions
 from ._remote import Remote
 from ._reply import Reader, Reply, check
@@ -17,6 +19,15 @@ from ._spool import can_spool
 from ._transport import T, Transport, backoff
 
 RowFactory = Callable[[Any, Any], Any]
+
+# The code of coroutine functions that have read the result of a deferred write. They would run twice in every call.
+_reads_results: weakref.WeakSet[object] = weakref.WeakSet()
+
+
+def _code_of(function: object) -> object:
+    while isinstance(function, partial):
+        function = function.func
+    return getattr(function, "__code__", type(function))
 
 
 class BaseConnection:
@@ -49,10 +60,12 @@ class BaseConnection:
 
     @property
     def total_changes(self) -> int:
+        self._await_deferred()
         return self._remote.connection.total_changes + self._changes_offset
 
     @total_changes.setter
     def total_changes(self, value: int) -> None:
+        self._await_deferred()
         self._changes_offset = value - self._remote.connection.total_changes
 
     @property
@@ -64,6 +77,21 @@ class BaseConnection:
     def level(self, name: str) -> None:
         self._options.level = _options.read_level(name)
         self._remote.configure()
+
+    def _await_deferred(self) -> None:
+        """For a property that depends on the deferred writes."""
+        if deferral := self._remote.deferral:
+            deferral.check()
+            if deferral.writes:
+                self._send_deferred(deferral)
+
+    def _send_deferred(self, deferral: Deferral) -> None:
+        """A property cannot be awaited, so with asyncio the function runs again instead."""
+        deferral.give_up()
+
+    async def _flush(self) -> None:
+        async with self._transport:
+            await self._remote.flush()
 
     def _subscription_transport(self) -> Transport:
         self._transport.check_open()
@@ -100,22 +128,46 @@ class BaseConnection:
             for transport in (self._transport, *self._subscriptions):
                 await transport.close()
 
-    async def _transact_once(self, work: Callable[[], Awaitable[T]], begin: str) -> T:
+    async def _transact_once(self, work: Callable[[], Awaitable[T]], begin: str, deferral: Deferral | None = None) -> T:
         async with self._transport:
             self._remote.interrupted = False
             await self._session.execute(_sql.scan(begin))
+            self._remote.deferral = deferral
         try:
-            result = await work()
+            try:
+                result = await work()
+            except Exception:
+                if deferral and deferral.writes and not self.closed:  # their error would have come first
+                    await self._flush()
+                raise
+            if deferral:
+                deferral.has_returned = True
             await self._commit()
             return result
         finally:
+            self._remote.deferral = None
             await self._rollback()
 
-    async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int) -> T:
+    async def _transact_deferring(self, work: Callable[[], Awaitable[T]], begin: str, code: object) -> T:
+        deferral = Deferral()
+        try:
+            return await self._transact_once(work, begin, deferral)
+        except Exception:
+            if not deferral.needs_rerun:
+                raise
+        if deferral.needs_results:
+            _reads_results.add(code)
+        return await self._transact_once(work, begin)
+
+    async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int, function: object) -> T:
+        """`work` calls the program's `function`."""
+        code = _code_of(function)
         again = self._options.waiting_begin()
         begin = again if self._options.takes_lease() or self._options.locks_rows() else "BEGIN CONCURRENT"
         for attempt in range(attempts - 1):
             try:
+                if attempt == 0 and not self._options.locks_rows() and code not in _reads_results:
+                    return await self._transact_deferring(work, begin, code)
                 return await self._transact_once(work, begin)
             except (errors.TransactionConflict, errors.DatabaseLocked):
                 begin = again
@@ -129,8 +181,8 @@ class BaseCursor:
         self.connection = connection
         self.row_factory = connection.row_factory
         self.arraysize = 1
-        self.lastrowid: int | None = None
-        self.rowcount = -1
+        self._lastrowid: int | Write | None = None
+        self._rowcount: int | Write = -1
         self.description: tuple[tuple[Any, ...], ...] | None = None
         #: Stream a read also inside a transaction. With autocommit=False, open none for it.
         self.stream = False
@@ -141,6 +193,29 @@ class BaseCursor:
         self._reader: Reader | None = None
         self._rows: deque[Any] = deque()
         self._converters: tuple[_values.Converter | None, ...] = ()
+
+    def _finished(self, write: Write) -> Write:
+        if write.lastrowid is None:
+            self.connection._await_deferred()
+        return write
+
+    @property
+    def rowcount(self) -> int:
+        value = self._rowcount
+        return self._finished(value).rowcount if isinstance(value, Write) else value
+
+    @rowcount.setter
+    def rowcount(self, value: int) -> None:
+        self._rowcount = value
+
+    @property
+    def lastrowid(self) -> int | None:
+        value = self._lastrowid
+        return self._finished(value).lastrowid if isinstance(value, Write) else value
+
+    @lastrowid.setter
+    def lastrowid(self, value: int | None) -> None:
+        self._lastrowid = value
 
     def setinputsizes(self, sizes: object) -> None:
         """Required by PEP 249; has no effect."""
@@ -161,7 +236,7 @@ class BaseCursor:
         if self._closed or self.connection._transport.closed:
             self._check_open()
         self._reply = self._reader = self.description = None
-        self.rowcount = -1
+        self._rowcount = -1
         self._rows.clear()
 
     async def _execute(self, sql: str, parameters: _values.Parameters) -> None:
@@ -173,16 +248,19 @@ class BaseCursor:
             await transport.lock.acquire()
         try:
             connection._remote.interrupted = False
-            reply = await connection._session.execute(statement, request, self.stream)
+            if connection._remote.deferral and (write := await connection._session.defer(statement, request)):
+                self._rowcount = self._lastrowid = write
+                return
+            reply = await connection._session.execute(statement, request, self.stream, may_share=True)
             if reply.call and self.spool and can_spool():
                 await reply.spool()
                 await connection._remote.catch_up()
             counters = connection._remote.connection
         finally:
             transport.lock.release()
-        self.lastrowid = counters.last_insert_rowid
+        self._lastrowid = counters.last_insert_rowid
         if statement.dml:
-            self.rowcount = counters.changes
+            self._rowcount = counters.changes
         if reply.call:
             self._reader = Reader(reply)
         if reply.results and (columns := reply.results[0].columns[:]):

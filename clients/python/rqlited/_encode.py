@@ -18,6 +18,7 @@ RETRY = pb.RunRequest(retry=True).SerializeToString()
 ABORT = pb.RunRequest(abort=True).SerializeToString()
 DETACH = pb.RunRequest(detach=True).SerializeToString()
 HEARTBEAT = pb.RunRequest(heartbeat=True, never_replays=True).SerializeToString()
+DEFERRED_WRITES = pb.RunRequest(deferred_writes=True).SerializeToString()
 CLOSE = pb.RunRequest(close=True).SerializeToString()
 #: A prefix that keeps the driver's own SQL out of the statement statistics.
 UNCOUNTED = "/* nostats */ "

@@ -116,8 +116,12 @@ class Connection(BaseConnection, _Resource):
             yield line
 
     async def transact(self, work: Callable[[Connection], Awaitable[T]], attempts: int = 10) -> T:
-        """Await work(connection) in a transaction and commit, retrying after a conflict."""
-        return await self._transact(lambda: work(self), attempts)
+        """Await work(connection) in a transaction and commit, retrying after a conflict.
+
+        Writes are deferred as in the blocking interface. If work reads the rowcount or lastrowid of one that
+        is still pending, it runs once more, and this process no longer defers the writes of that function.
+        """
+        return await self._transact(lambda: work(self), attempts, work)
 
     def changes(self, *, since: int | None = None, cluster_id: int = 0, snapshot: bool = False, tables: Sequence[str] = (),
                 ddl: bool = False) -> _Opening[ChangeStream]:

@@ -9,6 +9,7 @@ from typing import Any
 from . import _export, _options
 from ._base import BaseConnection, BaseCursor
 from ._changes import BaseChangeStream, Change
+from ._deferral import Deferral
 from ._transport import BlockingTransport, T, run_blocking
 from ._values import Parameters
 
@@ -31,6 +32,9 @@ class Connection(BaseConnection):
         """Unlike run_blocking(), this creates no StopIteration, which only a result needs."""
         for _ in coroutine.__await__():
             raise RuntimeError("a blocking call was suspended")
+
+    def _send_deferred(self, deferral: Deferral) -> None:
+        self._run(self._flush())
 
     @property
     def isolation_level(self) -> str | None:
@@ -103,12 +107,16 @@ class Connection(BaseConnection):
         return _PlainView.dump(self, self._run, options)
 
     def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
-        """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease, or with row locks."""
+        """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease, or with row locks.
+
+        Without row locks, the first attempt sends a write with the next query, the commit, or a use of its
+        rowcount or lastrowid. If such a write fails, work runs once more, and gets the error from that execute().
+        """
         results: list[T] = []
 
         async def attempt() -> None:
             results[:] = [work(self)]
-        self._run(self._transact(attempt, attempts))
+        self._run(self._transact(attempt, attempts, work))
         return results[0]
 
     def changes(self, *, since: int | None = None, cluster_id: int = 0, snapshot: bool = False, tables: Sequence[str] = (),
