@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* .user and .users: the users that the cluster keeps. No command takes a password, so none reaches
- * the history. */
+/* .user and .users: the users that the cluster keeps. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -24,6 +23,8 @@ static json_t *users_parse_change(const char *verb, char *rest)
     for (const char *word; *(word = commands_word(&rest));)
         if (adds && strcmp(word, "--expires") == 0)
             expires = commands_word(&rest);
+        else if (adds && strncmp(word, "--expires=", strlen("--expires=")) == 0)
+            expires = strchr(word, '=') + 1;
         else
             failed |= *word == '-' || json_array_append_new(perms, json_string(word));
     if (expires)
@@ -84,7 +85,7 @@ void command_user(struct session *s, const char *arg)
     const bool removes = strcmp(verb, "remove") == 0 && !*commands_word(&rest);
     json_t *change = users_parse_change(verb, rest);
 
-    if (*name && (removes || change))
+    if (name[strspn(name, ".")] && *name != '-' && (removes || change))
         users_send(s, name, change);
     else
         session_fail(s, USAGE);

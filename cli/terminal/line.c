@@ -422,7 +422,10 @@ enum line_event line_next(struct line *l, const char *prompt, const char **out)
     if (len > 0 && l->text[len - 1] == '\n') l->text[len - 1] = '\0';
     line_mark_foreign(l->text);
     *out = l->text;
-    if (histfile_add(&l->kept, *out)) line_recall_add(l, *out);
+    /* .user takes no password, but people type one. */
+    if (strcasestr(*out, ".user ") == *out + strspn(*out, " \t") ||
+        histfile_add(&l->kept, *out))
+        line_recall_add(l, *out);
     return LINE_READ;
 }
 

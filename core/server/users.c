@@ -31,16 +31,18 @@ static enum auth_currency users_currency(void *server)
 
     if (!node) return AUTH_STARTING;
     const uint64_t now_ms = node_now_ms(node),
-                   until_ms = node_users(node)->trusted_until_ms;
+                   until_ms = vitals_users_trusted_until_ms(node_users(node));
     const uint64_t data_ms = state_data_ms(node_state(node));
+    const enum auth_currency trusted =
+        state_has_leader(node_state(node)) ? AUTH_CURRENT : AUTH_CUT_OFF;
 
-    if (until_ms) return now_ms < until_ms ? AUTH_CURRENT : AUTH_BEHIND;
+    if (until_ms) return now_ms < until_ms ? trusted : AUTH_BEHIND;
     /* The first comparison with the leader takes up to two seconds. */
     if (data_ms && now_ms < data_ms + VITALS_USERS_TRUST_MS &&
         state_is_filled(node_state(node)))
-        return AUTH_CURRENT;
+        return trusted;
     state_read(node_state(node), &facts);
-    return facts.last_index && now_ms < s->users_opened_ms + VITALS_USERS_TRUST_MS
+    return !facts.last_index || now_ms < s->users_opened_ms + VITALS_USERS_TRUST_MS
                ? AUTH_STARTING
                : AUTH_BEHIND;
 }

@@ -41,7 +41,7 @@ void auth_credentials(struct http_exchange *x, const char **user, const char **p
 bool auth_refuse_unseen(struct http_exchange *x)
 {
     if (x->busy)
-        http_respond_busy(x, auth_busy_text(x->thread->gateway->options.auth));
+        http_respond_unexecuted(x, auth_busy_text(x->thread->gateway->options.auth));
     else if (x->slowed)
         http_respond_slowed(x,
                             "too many wrong passwords for this user from this address");

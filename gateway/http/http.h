@@ -147,6 +147,8 @@ void http_respond_text(struct http_exchange *x, int status, const char *text);
 /* With Retry-After, as another time it may work: 503; and 429, if that is the client's
  * own doing. */
 void http_respond_busy(struct http_exchange *x, const char *text);
+/* The same, and it tells the client that it may send the request to another node. */
+void http_respond_unexecuted(struct http_exchange *x, const char *text);
 void http_respond_slowed(struct http_exchange *x, const char *text);
 void http_respond_empty(struct http_exchange *x, int status, const char *content_type);
 /* Answer with size bytes of an open file, streamed as the client takes them; the exchange

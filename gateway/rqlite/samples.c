@@ -6,6 +6,7 @@
 #include "core/base/clock.h"
 #include "core/base/doc.h"
 #include "core/base/text.h"
+#include "core/base/timestamp.h"
 #include "core/db/stats/timeline.h"
 #include "gateway/common/sampler.h"
 #include "gateway/rqlite/api.h"
@@ -15,21 +16,13 @@ static const struct api_endpoint endpoint = {API_OTHER, "samples", API_JSON};
 /* RFC 3339. Times that 64 bits cannot hold become the first or the last that they can. */
 static bool samples_parse_time(const char *text, uint64_t *ns)
 {
-    struct tm tm = {};
-    uint64_t fraction = 0, unit = 1000000000;
-    const char *p = strptime(text, "%Y-%m-%dT%H:%M:%S", &tm);
+    struct timespec at;
 
-    if (p && *p == '.')
-        while (*++p >= '0' && *p <= '9') fraction += (uint64_t)(*p - '0') * (unit /= 10);
-    if (!p || !(p = strptime(p, "%z", &tm)) || *p) return false;
-    const long offset = tm.tm_gmtoff;
-    const int day = tm.tm_mday;
-    const int64_t seconds = timegm(&tm) - offset;
-
-    *ns = seconds < 0            ? 0
-          : seconds > UINT32_MAX ? UINT64_MAX
-                                 : (uint64_t)seconds * 1000000000 + fraction;
-    return tm.tm_mday == day;
+    if (!timestamp_parse(text, false, &at)) return false;
+    *ns = at.tv_sec < 0            ? 0
+          : at.tv_sec > UINT32_MAX ? UINT64_MAX
+                                   : (uint64_t)(at.tv_sec * 1000000000 + at.tv_nsec);
+    return true;
 }
 
 static void samples_put_text(struct json *j, const char *key, const char *text)

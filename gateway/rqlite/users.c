@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "core/fsm/request/outcome.h"
+#include "core/net/auth/user_record.h"
 #include "gateway/common/slow.h"
 #include "gateway/rqlite/api.h"
 
@@ -16,10 +17,13 @@ static void users_respond(struct api_call *a)
     struct buf body;
 
     if (*c->in.name && (!c->base.why.code || outcome_is_unknown(c->base.why.code))) {
-        char change[sizeof "remove " + AUTH_USER_MAX];
+        char change[1024];
 
-        snprintf(change, sizeof change, "%s %s", c->in.remove ? "remove" : "put",
-                 c->in.name);
+        if (c->in.remove)
+            snprintf(change, sizeof change, "remove %s", c->in.name);
+        else
+            snprintf(change, sizeof change, "put %s %s", c->in.name,
+                     user_record_describe(c->arena, c->in.body));
         slow_log_users(a->x, &c->base, change);
     }
     if (c->base.why.code) {

@@ -38,8 +38,13 @@ static void users_on_marker(struct request *marker)
 
     blob_unref(w->marker.write.request);
     if (marker->why.code && w->record && marker->wait_index) {
-        request_fail(q, ERR_LEADERSHIP_LOST,
-                     "the change may or may not take effect; list the users to find out");
+        request_fail(
+            q, ERR_LEADERSHIP_LOST,
+            "the change may or may not take effect; list the users, and repeat it");
+    } else if (marker->why.code == ERR_TIMEOUT) {
+        request_fail(q, ERR_BUSY,
+                     "nothing was changed, because the log is held up; if .activity or "
+                     "/db/activity lists a long write, cancel it and retry");
     } else if (marker->why.code) {
         request_fail(q, marker->why.code, marker->why.text);
     } else {
@@ -87,14 +92,9 @@ static enum err users_edit(struct users_work *w, struct stored_users *users,
                  : *before     ? ERR_OK
                                : ERR_NOT_FOUND;
 
-    if (e == ERR_NOT_FOUND)
-        return why_set(
-            why, e,
-            "the cluster keeps no user \"%.255s\"; a user of the users file is "
-            "changed there",
-            name);
+    if (e == ERR_NOT_FOUND) return why_set(why, e, "there is no user \"%.255s\"", name);
     if (!e && !c->in.remove)
-        e = auth_check_record(c->base.router->o.auth, name, edit.record, why);
+        e = auth_check_record(c->base.router->o.auth, edit.record, why);
     if (e) return e;
     if (strlen(edit.record) > strlen(before) &&
         stored_users_bytes(users) + strlen(edit.record) > STORED_USERS_BYTES_MAX)
@@ -131,7 +131,8 @@ void users_serve(struct serve *serve, struct request *q)
         request_fail(q, ERR_CONFLICT, "users need -auth, and this node runs without it");
     else if (!w)
         request_fail(q, ERR_NOMEM, "out of memory");
-    else if (state_admit(state, ACCESS_WRITE, &q->why))
+    else if (auth_check_name(q->router->o.auth, w->request->in.name, &q->why) ||
+             state_admit(state, ACCESS_WRITE, &q->why))
         q->settled(q);
     else if (state_is_caught_up(state))
         users_step(w);
@@ -227,9 +228,11 @@ static void users_on_response(struct net_request *r, const struct net_result *re
 enum err users_forward(struct forward *f, struct net_request_options *o, struct why *why)
 {
     static const struct net_request_events events = {.on_done = users_on_response};
+    const struct users_work *w = users_work_new(f->request);
 
-    if (!users_work_new(f->request)) return why_set(why, ERR_NOMEM, "out of memory");
+    if (!w) return why_set(why, ERR_NOMEM, "out of memory");
+    if (auth_check_name(f->router->o.auth, w->request->in.name, why)) return why->code;
     o->events = &events;
-    o->message = &LIST_ITEM(f->request, struct request_users, base)->in.base;
+    o->message = &w->request->in.base;
     return net_request_start(&f->exchange, f->channel, o, why);
 }

@@ -26,8 +26,9 @@ struct stored_users {
     pthread_mutex_t lock;
     struct buf list;        /* a name, then its record, each with a NUL; sorted by name */
     _Atomic uint64_t index; /* of the latest change; 0 = none */
-    /* Set by vitals.c: until then, the list may be taken for the leader's. 0 = never compared. */
-    _Atomic uint64_t trusted_until_ms;
+    /* Set by vitals.c: the leader's last reported index, and when it came. While this node lacks
+     * that index, the list may be used until grace_until_ms. */
+    _Atomic uint64_t leaders_index, reported_ms, grace_until_ms;
 };
 
 void stored_users_init(struct stored_users *s);

@@ -50,7 +50,8 @@ enum {
     LOOK_S = 1,         /* between looks at the file */
     HASH_MAX_MS = 1000, /* a slower one is not waited for in refusals of others */
     NICENESS = 5,
-    REPORTS_PER_S = 10
+    REPORTS_PER_S = 10,
+    JOIN_CALLS = AUTH_JOIN | AUTH_JOIN_READ_ONLY | AUTH_REMOVE
 };
 
 struct digest {
@@ -295,10 +296,22 @@ static void auth_follow_source(struct auth *a)
     pthread_mutex_unlock(&a->building);
 }
 
-/* A change holds for the very next request, and so does catching up. */
-static void auth_refresh(struct auth *a)
+static bool auth_is_in_file(struct auth *a, const char *name)
 {
-    if (a->currency != AUTH_CURRENT || auth_is_superseded(a)) auth_follow_source(a);
+    pthread_mutex_lock(&a->lock);
+    const struct auth_user *u = auth_users_find(a->users, name);
+    const bool is_in_file = u && !u->is_stored;
+    pthread_mutex_unlock(&a->lock);
+    return is_in_file;
+}
+
+/* A change holds for the very next request, and so does catching up. A rebuild takes time for each
+ * user, so an administrator who adds thousands leaves it to the watcher. */
+static void auth_refresh(struct auth *a, const char *user)
+{
+    if (a->currency != AUTH_CURRENT ||
+        (auth_is_superseded(a) && user && !auth_is_in_file(a, user)))
+        auth_follow_source(a);
 }
 
 void auth_attach(struct auth *a, const struct auth_source *source)
@@ -318,8 +331,18 @@ void auth_file_digest(struct auth *a, uint8_t out[AUTH_DIGEST_BYTES])
     pthread_mutex_unlock(&a->lock);
 }
 
-enum err auth_check_record(struct auth *a, const char *name, const char *record,
-                           struct why *why)
+enum err auth_check_name(struct auth *a, const char *name, struct why *why)
+{
+    return a && auth_is_in_file(a, name)
+               ? why_set(
+                     why, ERR_CONFLICT,
+                     "user \"%s\" is in the users file; change or remove it there, on "
+                     "every node",
+                     name)
+               : ERR_OK;
+}
+
+enum err auth_check_record(struct auth *a, const char *record, struct why *why)
 {
     struct auth_users *users;
     char *list;
@@ -334,9 +357,6 @@ enum err auth_check_record(struct auth *a, const char *name, const char *record,
     if (e) return e;
     if (auth_users_invalid(users)[0])
         e = why_set(why, ERR_INVALID, "%s", auth_users_invalid(users));
-    else if (!auth_users_find(users, name)->is_stored)
-        e = why_set(why, ERR_CONFLICT, "user \"%s\" is in the users file; edit it there",
-                    name);
     auth_users_free(users);
     return e;
 }
@@ -353,7 +373,7 @@ struct why auth_why_no_more(struct auth *a)
 {
     struct why why;
 
-    if (a->currency != AUTH_CURRENT && a->has_stored)
+    if (a->currency >= AUTH_BEHIND && a->has_stored)
         (void)why_set(&why, ERR_CLOSED, "%s", auth_busy_text(a));
     else
         (void)why_set(&why, ERR_UNAUTHORIZED, "unauthorized: the users have changed");
@@ -381,7 +401,7 @@ static const struct auth_user *auth_user_of(const struct auth *a, const char *us
 {
     const struct auth_user *u = o == RIGHT ? auth_users_find(a->users, user) : NULL;
 
-    return u && u->is_stored && a->currency != AUTH_CURRENT ? NULL : u;
+    return u && u->is_stored && a->currency >= AUTH_BEHIND ? NULL : u;
 }
 
 static uint32_t auth_granted(const struct auth *a, const char *user, enum outcome o)
@@ -403,9 +423,11 @@ static void auth_set_outcome(const struct auth *a, const char *user, enum outcom
 {
     const struct auth_user *u = auth_user_of(a, user, o);
 
-    /* Clients take a refusal as final, but another node may know this user. */
+    /* Clients take a refusal as final, but another node may know this user. Nodes join as users
+     * of the file. */
     l->busy = !u && o != UNKNOWN && a->currency != AUTH_CURRENT &&
-              (a->has_stored || a->currency == AUTH_STARTING);
+              (a->has_stored || a->currency == AUTH_STARTING) &&
+              !(l->wanted & AUTH_JOIN && !(l->wanted & ~JOIN_CALLS));
     l->granted = l->wanted & auth_granted(a, user, o);
     l->grants = auth_grants_of(a, u);
     l->right = u != NULL;
@@ -677,7 +699,7 @@ enum auth_answer auth_ask(struct auth *a, const char *user, const char *password
 
     *out = wanted;
     if (a == NULL) return AUTH_NOW;
-    auth_refresh(a);
+    auth_refresh(a, user);
     if (password == NULL) password = "";
     login_possible = auth_possible(user, password);
     if (login_possible) d = auth_digest_of(a, user, password);
@@ -705,7 +727,7 @@ bool auth_still_may(struct auth *a, const char *user, const char *password,
     struct digest d = {0};
 
     if (a == NULL) return true;
-    auth_refresh(a);
+    auth_refresh(a, user);
     if (*seen == a->generation) return true;
     if (password == NULL) password = "";
     if (auth_possible(user, password)) d = auth_digest_of(a, user, password);

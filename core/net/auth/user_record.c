@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "core/base/text.h"
+#include "core/base/timestamp.h"
 #include "core/net/auth/auth.h"
 #include "core/net/auth/users.h"
 #include "core/net/tls/seal.h"
@@ -25,12 +26,13 @@ struct change {
     int exists, new_password; /* exists is negative if absent */
 };
 
-/* Basic authentication ends a name at its first colon. */
+/* Basic authentication ends a name at its first colon, and clients rewrite "/" and ".." in a path. */
 static bool user_record_has_valid_name(const char *name)
 {
     for (const char *p = name; *p; p++)
-        if (*p == ':' || (unsigned char)*p < ' ') return false;
-    return *name && strcmp(name, "*") != 0 && strlen(name) <= AUTH_USER_MAX;
+        if (*p == ':' || *p == '/' || (unsigned char)*p < ' ') return false;
+    return name[strspn(name, ".")] && strcmp(name, "*") != 0 &&
+           strlen(name) <= AUTH_USER_MAX;
 }
 
 /* The size of the array if it lacks the value. */
@@ -77,27 +79,33 @@ static bool user_record_parse_expiry(const char *text, int64_t now_unix, int64_t
 {
     char *unit;
     const long days = strtol(text, &unit, 10);
+    struct timespec given;
     int64_t ns;
 
     if (strcmp(unit, "d") == 0 && labs(days) < YEARS_MAX * 366)
         *at = now_unix + days * S_PER_DAY;
     else if (text_parse_duration(text, strlen(text), &ns))
         *at = now_unix + ns / NS_PER_S;
-    else if (!auth_users_parse_time(text, at))
+    else if (timestamp_parse(text, true, &given))
+        *at = given.tv_sec;
+    else
         return false;
-    return *at > now_unix && *at - now_unix < (int64_t)YEARS_MAX * 366 * S_PER_DAY;
+    return *at > 0 && *at - now_unix < (int64_t)YEARS_MAX * 366 * S_PER_DAY;
 }
 
-static enum err user_record_set_expiry(json_t *user, const json_t *expires,
+static enum err user_record_set_expiry(json_t *user, const struct change *c,
                                        int64_t now_unix, struct why *why)
 {
+    const json_t *expires = c->expires;
     char text[TEXT_TIME_MAX];
     int64_t at;
 
     if (json_is_null(expires)) (void)json_object_del(user, "expires");
     if (!expires || json_is_null(expires)) return ERR_OK;
+    /* A past time is a typo, except in a saved entry. */
     if (!json_is_string(expires) ||
-        !user_record_parse_expiry(json_string_value(expires), now_unix, &at))
+        !user_record_parse_expiry(json_string_value(expires), now_unix, &at) ||
+        (at <= now_unix && !c->hash))
         return why_set(
             why, ERR_INVALID,
             "\"expires\" must be a duration such as 30d or 12h, or a future time "
@@ -197,16 +205,34 @@ enum err user_record_edit(struct user_edit *out, struct arena *a, const char *na
     if (!user || !user_record_has_valid_name(name))
         e = why_set(
             why, ERR_INVALID,
-            "a user's name has 1 to %d bytes of UTF-8 without a colon, and is not \"*\"",
+            "a user's name has 1 to %d bytes of UTF-8 without a colon or a slash, and is "
+            "not \"*\" or only dots",
             AUTH_USER_MAX);
     else if (!e && c.exists == 0 && *before)
         e = why_set(why, ERR_CONFLICT, "user \"%s\" already exists", name);
-    else if (!e && c.exists > 0 && !*before)
+    else if (!e && !*before && (c.exists > 0 || (c.exists < 0 && !c.perms)))
         e = ERR_NOT_FOUND;
     if (!e) e = user_record_set_perms(user, &c, why);
-    if (!e) e = user_record_set_expiry(user, c.expires, now_unix, why);
+    if (!e) e = user_record_set_expiry(user, &c, now_unix, why);
     if (!e) e = user_record_finish(out, a, user, &c, why);
     json_decref(request);
     json_decref(user);
     return e;
+}
+
+const char *user_record_describe(struct arena *a, const char *body)
+{
+    json_t *request = json_loads(body, 0, NULL), *shown = json_object();
+    static const char *const keys[] = {"perms", "grant", "revoke", "expires",
+                                       "new_password"};
+
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
+        (void)json_object_set(shown, keys[i], json_object_get(request, keys[i]));
+    if (json_object_get(request, "password"))
+        (void)json_object_set_new(shown, "new_password", json_true());
+    const char *text = user_record_dump(shown, a);
+
+    json_decref(shown);
+    json_decref(request);
+    return text ? text : "";
 }

@@ -19,9 +19,12 @@ struct user_edit {
 };
 
 /* before is "" for a new user. The results are in the arena, and auth_check_record() has yet to
- * check the permissions. ERR_INVALID; ERR_CONFLICT or ERR_NOT_FOUND, by "exists"; ERR_NOMEM. */
+ * check the permissions. ERR_INVALID; ERR_CONFLICT or ERR_NOT_FOUND, by "exists", which is true
+ * by default without "perms"; ERR_NOMEM. */
 MUST_USE enum err user_record_edit(struct user_edit *out, struct arena *a,
                                    const char *name, const char *before, const char *body,
                                    int64_t now_unix, struct why *why);
+/* What the body changes, for the log: it has no secret. "" when out of memory. */
+const char *user_record_describe(struct arena *a, const char *body);
 
 #endif

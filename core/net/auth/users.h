@@ -52,8 +52,6 @@ const struct auth_user *auth_users_anonymous(const struct auth_users *u);
 
 /* When the next user expires; INT64_MAX = none does. */
 int64_t auth_users_next_expiry(const struct auth_users *u);
-/* "2027-03-01T12:00:00Z", with any offset, or "2027-03-01" for its start in UTC. */
-bool auth_users_parse_time(const char *text, int64_t *unix);
 
 bool auth_users_is_hash(const char *password);
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "core/base/doc.h"
 #include "core/base/logger.h"
@@ -154,20 +155,31 @@ static void vitals_compare_files(struct vitals *v, struct vitals_member *from,
         logger_warn(
             v->o.node->logger, "store",
             "the users file of node %s has differed from this node's for a minute, so "
-            "a revoked user may still have access; give every node the same file",
+            "a revoked user may still have access; compare them, since either may be the "
+            "outdated one",
             m->from);
     from->has_other_users = differs;
+}
+
+uint64_t vitals_users_trusted_until_ms(const struct stored_users *users)
+{
+    /* In the reverse order of the stores below. */
+    const uint64_t reported_ms = users->reported_ms;
+
+    return reported_ms && users->index >= users->leaders_index
+               ? reported_ms + VITALS_USERS_TRUST_MS
+               : users->grace_until_ms;
 }
 
 static void vitals_compare_users(struct vitals *v, uint64_t leaders_index,
                                  uint64_t now_ms)
 {
     struct stored_users *users = v->o.users;
+    const uint64_t until_ms = vitals_users_trusted_until_ms(users);
 
-    if (users->index >= leaders_index)
-        users->trusted_until_ms = now_ms + VITALS_USERS_TRUST_MS;
-    else if (users->trusted_until_ms > now_ms + USERS_LAG_MS)
-        users->trusted_until_ms = now_ms + USERS_LAG_MS;
+    users->grace_until_ms = MIN(until_ms, now_ms + USERS_LAG_MS);
+    users->leaders_index = leaders_index;
+    users->reported_ms = now_ms;
 }
 
 /* --- on the leader ------------------------------------------------------------------ */

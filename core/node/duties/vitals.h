@@ -33,6 +33,9 @@ struct vitals_options { /* all borrowed */
     struct stored_users *users;
 };
 
+/* Any thread. 0 if they have never been the same. */
+uint64_t vitals_users_trusted_until_ms(const struct stored_users *users);
+
 /* NULL when out of memory. */
 struct vitals *vitals_new(const struct vitals_options *o);
 

@@ -1240,7 +1240,7 @@ def test_history_is_kept(fake, terminal, tmp_path):
     server = fake({("POST", "/db/request"): echo})
     path = tmp_path / ".rqlite_history"
     t = terminal(server)
-    for line in ("one", "two", "two", "", "three"):
+    for line in ("one", "two", "two", "", " .user password ana secret", "three"):
         t.command(line + "\r")
     t.command("\x04")
     assert t.end() == 0

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import followers
 import pytest
-from conftest import PATIENCE, RQLITE, wait_until
+from conftest import PATIENCE, RQLITE, free_ports, wait_until
 from recovery import metric, wait_health
 from test_auth import ADMIN, SELECT, SHA512, as_user, guarded, user, users_file, write_users  # noqa: F401 (fixtures)
 from test_backups import config, file, wait_backed_up  # noqa: F401 (fixtures)
@@ -79,6 +79,56 @@ def test_one_request_on_a_follower_adds_changes_and_removes_a_user_everywhere(th
     wait_status(three.nodes, renewed, 401)
     assert names(node) == []
     assert 'user=admin' in node.wait_log('sql="remove ana"').replace('"', "")
+    assert 'put ana {"grant":["query:b"],"revoke":["query:a"]}' in node.log().replace("\\", "")
+
+
+@pytest.mark.exhaustive
+def test_a_name_in_the_file_of_the_receiving_node_or_the_leader_is_refused(three):
+    leader, node = three.leader(), three.follower()
+    add(node, "ana", "query")
+    add(node, "bob", "query")
+    write_users(node.users, [ADMIN, user("ana", "hers", "query")])
+    write_users(leader.users, [ADMIN, user("bob", "his", "query")])
+    wait_status([node], "ana:hers", 200)
+    wait_status([leader], "bob:his", 200)
+    for name in "ana", "bob":
+        for method in "PUT", "DELETE":
+            response = node.ask(method, "/users/" + name, {"perms": []})
+            assert response.status == 409 and "users file" in response.json["error"]
+    assert names(node) == ["ana", "bob"]
+
+
+@pytest.mark.exhaustive
+def test_a_change_behind_a_long_write_says_that_nothing_changed(cluster, directory, clock):
+    node = join(cluster, directory, env=clock.env())
+    ana = add(node, "ana", "query")
+    node.write("CREATE TABLE t(x)")
+    with ThreadPoolExecutor() as pool:
+        pool.submit(node.post, "/db/execute?timeout=1h&db_timeout=1h", ["INSERT INTO t SELECT count(*) FROM generate_series(1, 1e15)"])
+        wait_until(lambda: "generate_series" in node.get("/db/activity").text, "the write")
+        clock.advance(3)
+        removal = pool.submit(node.ask, "DELETE", "/users/ana")
+        clock.advance_until(removal.done, "the timeout")
+        assert removal.result().status == 503 and "nothing was changed" in removal.result().text
+        assert status(node, ana) == 200
+        node.kill()
+
+
+@pytest.mark.exhaustive
+def test_a_node_that_may_not_know_a_user_sends_the_client_on(cluster, directory, make_node):
+    leader = join(cluster, directory)
+    replica = join(cluster, directory, "-raft-non-voter")
+    ana = add(replica, "ana", "query")
+    unjoined = make_node("3")
+    unjoined.launch("-auth", leader.users, "-join", f"127.0.0.1:{free_ports(1)[0]}", "-join-attempts", "1000", "-join-as", "admin")
+    unjoined.wait_log("cluster] ")
+    assert status(unjoined, ana) == 503
+    shell = subprocess.run([RQLITE, "-p", str(unjoined.http), "-a", f"127.0.0.1:{leader.http}", "-u", ana, "SELECT 6 * 7"],
+                           text=True, capture_output=True, timeout=PATIENCE, check=False)
+    assert shell.returncode == 0 and "42" in shell.stdout
+    leader.kill()
+    wait_status([replica], "bob:unheard", 503)
+    assert status(replica, ana) == 200
 
 
 def test_bad_requests_change_nothing(guarded):  # noqa: F811
@@ -86,7 +136,9 @@ def test_bad_requests_change_nothing(guarded):  # noqa: F811
     add(node, "ana", "query:a")
     before = node.get("/users").text
     for name, body, code, words in [
-            ("ana", {"exists": False}, 409, "already exists"), ("bob", {"exists": True}, 404, 'no user "bob"'),
+            ("ana", {"exists": False}, 409, "already exists"), ("bob", {"exists": True, "perms": []}, 404, 'no user "bob"'),
+            *(("bob", body, 404, 'no user "bob"') for body in ({}, {"new_password": True}, {"grant": ["query"]})),
+            ("bob/", {"perms": []}, 400, "slash"), ("%2e%2e%2e", {"perms": []}, 400, "dots"),
             ("admin", {"perms": []}, 409, "users file"), ("*", {}, 400, "name"), ("a%3Ab", {}, 400, "colon"),
             ("%ff", {}, 400, "UTF-8"), ("x" * 256, {}, 400, "255"), ("ana", {"perm": ["all"]}, 400, "perm"),
             ("ana", {"perms": "all"}, 400, "arrays"), ("ana", {"perms": [1]}, 400, "not a text"),
@@ -97,7 +149,7 @@ def test_bad_requests_change_nothing(guarded):  # noqa: F811
             ("ana", "{", 400, "not valid JSON"), ("ana", [], 400, "object")]:
         response = node.ask("PUT", "/users/" + name, body)
         assert response.status == code and words in response.json["error"], (name, body, response)
-    assert [node.ask("DELETE", "/users/" + name).status for name in ("admin", "bob", "")] == [404, 404, 404]
+    assert [node.ask("DELETE", "/users/" + name).status for name in ("admin", "bob", "")] == [409, 404, 404]
     assert node.get("/users").text == before and status(node, LOGIN) == 200
 
 
@@ -137,6 +189,8 @@ def test_the_saved_list_works_as_a_file_and_as_requests(guarded, make_node, dire
     [saved] = node.get("/users").json
     node.ask("DELETE", "/users/ana")
     assert "password" not in put(node, "ana", **saved) and status(node, ana) == 200
+    assert put(node, "old", **saved | {"username": "old", "expires": "2020-01-31T18:00:00.250+01:00"})["expires"] == "2020-01-31T17:00:00Z"
+    assert status(node, ana.replace("ana", "old", 1)) == 401
     write_users(path := os.path.join(directory, "saved.json"), [saved, user("*", "", "ready")])
     assert status(make_node("2").start("-auth", path), ana) == 200
 
@@ -257,8 +311,8 @@ def test_the_shell_manages_users(guarded):  # noqa: F811
         "Ana María,query:b ui,2099-01-31T00:00:00Z")
     assert shell(".user expire 'Ana María' never", ".users").stdout.count("never") == 1
     assert shell(".user password 'Ana María'").stdout.startswith("password: ") and status(node, "Ana María:" + password) == 401
-    assert "already exists" in shell(".user add 'Ana María' all").stderr
+    assert "already exists" in shell(".user add 'Ana María' all --expires=1h").stderr
     assert 'no user "bob"' in shell(".user grant bob query").stderr
-    for wrong in "", "add bob", "add bob query --expires", "add bob query --password x", "remove a b", "drop bob", "password a b", "expire a":
+    for wrong in "", "add bob", "add bob query --expires", "add bob query --password x", "remove a b", "drop bob", "password a b", "expire a", "add --expires 1d a query", "remove ..":
         assert "usage: .user" in shell(".user " + wrong).stderr, wrong
     assert shell(".user remove 'Ana María'").returncode == 0 and names(node) == []
