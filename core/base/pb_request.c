@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 /*
- * A one-pass decoder for the usual form of a proto3 message: known fields in ascending order.
+ * A one-pass decoder for the usual form of a proto3 message: known fields, none of them in two places.
  * It reports no error: protobuf-c decodes or rejects whatever it declines.
  */
 #include "core/base/bytes.h"
@@ -24,6 +24,11 @@ pb_next(struct pb_field *f, const uint8_t **p, const uint8_t *end)
     if ((f->tag & 7) == WIRE_FIXED64 && end - *p >= 8) {
         f->number = get_le64(*p);
         *p += 8;
+        return true;
+    }
+    if ((f->tag & 7) == WIRE_FIXED32 && end - *p >= 4) {
+        f->number = get_le32(*p);
+        *p += 4;
         return true;
     }
     if (!wire_get_varint(p, end, &f->number)) return false;
@@ -51,6 +56,9 @@ static bool pb_store(void *to, ProtobufCType type, struct pb_field f, const uint
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_UINT64: *(uint64_t *)to = f.number; break;
     case PROTOBUF_C_TYPE_SINT64: *(int64_t *)to = wire_unzigzag(f.number); break;
+    case PROTOBUF_C_TYPE_FIXED32:
+        *(uint32_t *)to = (uint32_t)f.number;
+        return wire == WIRE_FIXED32;
     case PROTOBUF_C_TYPE_DOUBLE:
     case PROTOBUF_C_TYPE_FIXED64: memcpy(to, &f.number, 8); return wire == WIRE_FIXED64;
     case PROTOBUF_C_TYPE_STRING:
@@ -88,9 +96,12 @@ static void *pb_decode(const ProtobufCMessageDescriptor *type, const uint8_t *p,
 
     if (!m) return NULL;
     type->message_init((ProtobufCMessage *)m);
-    for (uint64_t id = 0; p != end;) {
-        if (!pb_next(&f, &p, end) || f.tag >> 3 <= id) return NULL;
-        id = f.tag >> 3;
+    for (uint64_t seen = 1; p != end;) { /* a bit for each field number; 0 is none */
+        if (!pb_next(&f, &p, end)) return NULL;
+        const uint64_t id = f.tag >> 3;
+
+        if (id >= 64 || (seen >> id & 1)) return NULL;
+        seen |= UINT64_C(1) << id;
         const ProtobufCFieldDescriptor *d = pb_find_field(type, id);
 
         if (!d) return NULL;

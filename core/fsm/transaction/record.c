@@ -138,8 +138,7 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
 {
     Rqlite__TransactionEntry m = RQLITE__TRANSACTION_ENTRY__INIT;
     uint8_t key[3 + USER_MAX + REQUEST_TX_ID];
-    size_t before = record ? record->fields.len : 0;
-    struct blob *b;
+    const size_t n = record ? o->n : 0;
 
     if (record && record_lacks_memory(record)) return NULL;
     m.once_key = (ProtobufCBinaryData){record_key(key, user, o->id), key};
@@ -155,17 +154,12 @@ struct blob *record_entry(const struct record *record, uint64_t settings,
         m.templates = record->n_templates;
         m.repeats = record->steps.n - record->n_templates;
     }
-    if (record && o->n > 0) {
-        m.statements = q->statements + o->first;
-        m.n_statements = o->n;
+    if (n > 0) {
         m.how = o->how;
         m.commit_ids =
             (ProtobufCBinaryData){record->commit_ids.len, record->commit_ids.data};
         m.max_steps = request_max_steps(q->db_timeout_ns);
     }
-    b = blob_new(before + rqlite__transaction_entry__get_packed_size(&m) + REQUEST_SPARE);
-    if (b == NULL) return NULL;
-    if (before > 0) memcpy(b->data, record->fields.data, before);
-    b->len = (uint32_t)(before + rqlite__transaction_entry__pack(&m, b->data + before));
-    return b;
+    return statements_pack(record ? &record->fields : NULL,
+                           n > 0 ? q->statements + o->first : NULL, n, &m.base);
 }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: MIT */
-/* The fast paths for requests and states, with protobuf-c as the reference. */
+/* The fast paths for requests, entries and states, with protobuf-c as the reference. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,6 +12,7 @@
 #include "core/base/sip.h"
 #include "core/base/wire.h"
 #include "core/cluster/connection/state.h"
+#include "core/fsm/apply/statements.h"
 #include "proto/grpc/database.pb-c.h"
 
 enum { MESSAGES = 20000, CAPACITY = 1 << 16 };
@@ -52,6 +53,8 @@ static uint8_t *put_field(uint8_t *to, const ProtobufCFieldDescriptor *f)
     case PROTOBUF_C_TYPE_DOUBLE:
     case PROTOBUF_C_TYPE_FIXED64:
         return mempcpy(put_varint(to, f->id << 3 | WIRE_FIXED64), content, 8);
+    case PROTOBUF_C_TYPE_FIXED32:
+        return mempcpy(put_varint(to, f->id << 3 | WIRE_FIXED32), content, 4);
     default:
         return put_varint(put_varint(to, f->id << 3), len ? number >> (64 - 8 * len) : 0);
     }
@@ -61,9 +64,11 @@ static uint8_t *put_field(uint8_t *to, const ProtobufCFieldDescriptor *f)
 
 static uint8_t *put_message(uint8_t *to, const ProtobufCMessageDescriptor *type)
 {
+    const uint64_t first = draw() % 2 ? 0 : draw() % type->n_fields;
+
     for (unsigned i = 0; i < type->n_fields; i++) {
         const ProtobufCFieldDescriptor *f =
-            &type->fields[draw() % 30 ? i : draw() % type->n_fields];
+            &type->fields[(draw() % 30 ? first + i : draw()) % type->n_fields];
         bool repeated = f->label == PROTOBUF_C_LABEL_REPEATED && f->id < 3;
 
         for (uint64_t n = repeated ? draw() % 3 : draw() % 7 == 0; n > 0; n--)
@@ -82,15 +87,16 @@ static void assert_packs_to(const ProtobufCMessage *m, const uint8_t *bytes, siz
 
 static void test_requests_decode_as_in_the_library(void **state)
 {
-    const ProtobufCMessageDescriptor *types[] = {&rqlite__v1__run_request__descriptor,
-                                                 &rqlite__v1__request__descriptor,
-                                                 &rqlite__connection_state__descriptor};
+    const ProtobufCMessageDescriptor *types[] = {
+        &rqlite__v1__run_request__descriptor, &rqlite__v1__request__descriptor,
+        &rqlite__connection_state__descriptor, &rqlite__execute_request__descriptor,
+        &rqlite__transaction_entry__descriptor};
     uint8_t bytes[CAPACITY];
     unsigned valid = 0;
 
     (void)state;
     for (unsigned i = 0; i < MESSAGES; i++) {
-        size_t len = (size_t)(put_message(bytes, types[i % 3]) - bytes);
+        size_t len = (size_t)(put_message(bytes, types[i % 5]) - bytes);
         struct arena arena = {0}, small = {.limit = 1 + draw() % 1000};
         ProtobufCMessage *expected, *got, *squeezed;
 
@@ -100,11 +106,11 @@ static void test_requests_decode_as_in_the_library(void **state)
         uint8_t *exact = malloc(len); /* a sanitizer sees any read beyond it */
 
         memcpy(exact, bytes, len);
-        enum err e = pb_unpack(&expected, types[i % 3], &arena, exact, len, NULL);
+        enum err e = pb_unpack(&expected, types[i % 5], &arena, exact, len, NULL);
         enum err tight =
-            pb_unpack_request(&squeezed, types[i % 3], &small, exact, len, NULL);
+            pb_unpack_request(&squeezed, types[i % 5], &small, exact, len, NULL);
 
-        assert_int_equal(pb_unpack_request(&got, types[i % 3], &arena, exact, len, NULL),
+        assert_int_equal(pb_unpack_request(&got, types[i % 5], &arena, exact, len, NULL),
                          e);
         assert_true(tight == e || tight == ERR_NOMEM);
         free(exact);
@@ -118,6 +124,42 @@ static void test_requests_decode_as_in_the_library(void **state)
         arena_fini(&small);
     }
     assert_in_range(valid, MESSAGES / 2, MESSAGES * 9 / 10);
+}
+
+/* A retry is recognised by these bytes, also at a node of another release. */
+static void test_statements_pack_as_in_the_library(void **state)
+{
+    const ProtobufCMessageDescriptor *type = &rqlite__execute_request__descriptor;
+    uint8_t bytes[CAPACITY];
+    unsigned values = 0;
+
+    (void)state;
+    for (unsigned i = 0; i < MESSAGES; i++) {
+        size_t len = (size_t)(put_message(bytes, type) - bytes);
+        struct arena arena = {0};
+        Rqlite__ExecuteRequest *m;
+
+        if (len > 0 && i % 4 == 0) bytes[draw() % len] ^= 0x40; /* for unknown fields */
+        if (!pb_unpack(&m, type, &arena, bytes, len, NULL)) {
+            Rqlite__ExecuteRequest rest = *m;
+
+            for (size_t k = 0; i % 3 && k < m->n_statements; k++) {
+                Rqlite__Statement *s = m->statements[k];
+
+                s->sql = (char *)"SELECT ?";
+                for (size_t p = 0; p < s->n_parameters; p++)
+                    values += s->parameters[p]->value != NULL;
+            }
+            rest.n_statements = 0;
+            struct blob *b =
+                statements_pack(NULL, m->statements, m->n_statements, &rest.base);
+
+            assert_packs_to(&m->base, b->data, b->len);
+            blob_unref(b);
+        }
+        arena_fini(&arena);
+    }
+    assert_true(values > 1000);
 }
 
 static void test_states_encode_as_in_the_library(void **state)
@@ -146,6 +188,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests_decode_as_in_the_library),
+        cmocka_unit_test(test_statements_pack_as_in_the_library),
         cmocka_unit_test(test_states_encode_as_in_the_library),
     };
 
