@@ -71,7 +71,7 @@ def test_a_second_run_repeats_only_what_has_not_passed(tmp_path):
 def test_a_commit_voids_only_the_parts_that_use_its_files(tmp_path):
     project = Project(tmp_path)
     parts = ["archives", "pgo", "soak-sim", "sqlite-json"]
-    for path, voided in [("core/a.c", parts), ("docs/a.md", []), ("core/a.md", []), ("tests/sim/a.c", ["archives", "soak-sim"]),
+    for path, voided in [("core/a.c", parts), ("docs/operations.md", []), ("core/node/components.md", []), ("tests/sim/a.c", ["archives", "soak-sim"]),
                          ("cli/a.c", ["archives"])]:
         project.change(path).commit()
         rows = project.run("status")[1]
@@ -81,7 +81,7 @@ def test_a_commit_voids_only_the_parts_that_use_its_files(tmp_path):
 
 
 @pytest.mark.parametrize(("path", "more"), [
-    ("docs/a.md", ["test-exhaustive T=test_manual"]), ("clients/java/A.java", ["test-clients", "test-jdbc", "test-released-clients"]),
+    ("docs/operations.md", ["test-exhaustive T=test_manual"]), ("clients/java/A.java", ["test-clients", "test-jdbc", "test-released-clients"]),
     ("core/a.c", ["test-exhaustive", "test-clients", "test-jdbc", "test-released-clients", "test-sanitizers"])])
 def test_only_the_affected_stages_run(tmp_path, path, more):
     project = Project(tmp_path).change(path)
