@@ -70,19 +70,6 @@ static bool access_may_fail(Parse *parse, Expr *condition)
     return sqlite3WalkExpr(&walker, condition) != WRC_Continue;
 }
 
-/* A virtual table can fail for a value that it is joined with. A subquery may contain one. */
-static bool access_may_flatten(Parse *parse, Select *outer, int from)
-{
-    const SrcList *sources = outer->pSrc;
-
-    if (!access_is_barrier(parse, &sources->a[from])) return true;
-    for (int i = 0; i < sources->nSrc; i++)
-        if (i != from && (sources->a[i].fg.isSubquery || IsVirtual(sources->a[i].pSTab)))
-            return false;
-    return !access_may_fail(parse, outer->pWhere) &&
-           !access_may_fail(parse, outer->pHaving);
-}
-
 static int access_push_down(Parse *parse, Select *view, Expr *condition, SrcList *sources,
                             int from)
 {
