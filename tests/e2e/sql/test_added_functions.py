@@ -23,6 +23,28 @@ def test_they_give_sqlites_results_in_reads(node):
     assert first != second and uuid.UUID(first).version == 4 and text == "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11"
 
 
+def test_a_repetition_may_lack_its_upper_bound(node):
+    assert node.start().query("SELECT 'b' REGEXP '^a{0,}b', 'aaab' REGEXP '^a{0,}b', 'cb' REGEXP '^a{0,}b', 'ab' REGEXP '^a{2,}b'") == [[1, 1, 0, 0]]
+    assert "n less than m" in node.post("/db/query", ["SELECT 'aa' REGEXP 'a{2,0}'"]).results[0]["error"]
+
+
+def test_percentiles_work_in_views_and_triggers(node):
+    node.start().execute("CREATE TABLE t(x)", "CREATE TABLE log(x)",
+                         "CREATE VIEW v AS SELECT percentile(x, 100), percentile_cont(x, 0.5), percentile_disc(x, 0.5) FROM t",
+                         "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO log SELECT median(x) FROM t; END", "INSERT INTO t VALUES (1), (2)")
+    assert node.query("SELECT * FROM v") == [[2, 1.5, 1]]
+    assert node.query("SELECT * FROM log") == [[1], [1.5]]
+
+
+@pytest.mark.parametrize("sql", ["SELECT 'b' REGEXP replace(printf('%.5000c', 'x'), 'x', '(){12000}')",
+                                 "SELECT max(m) FROM (SELECT median(-value) OVER (ROWS UNBOUNDED PRECEDING) m FROM generate_series(1, 40000))"],
+                         ids=["repetitions", "window"])
+@pytest.mark.quick
+def test_work_inside_a_function_counts_as_steps_of_a_write(node, sql):
+    node.start("-db-max-write-time", "200ms").execute("CREATE TABLE t(x)")
+    assert "more steps than" in node.execute("INSERT INTO t " + sql, errors=True)[0]["error"]
+
+
 def test_writes_defaults_and_indexes_give_every_node_the_same_rows(cluster):
     leader = cluster.start(2).leader()
     leader.execute("CREATE TABLE t(id DEFAULT (uuid()), n CHECK (n REGEXP '^[0-9]+$'), b AS (hex(uuid_blob(id))) STORED)",

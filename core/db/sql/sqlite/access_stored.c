@@ -18,12 +18,15 @@ static bool access_is_table_function(sqlite3 *db, const char *name)
                       module->pModule->xCreate == module->pModule->xConnect);
 }
 
-/* A stored name of a table-valued function refers to it as soon as no table has that name. */
-static bool access_stored_source(Parse *parse, const char *name)
+/* A stored name of a table-valued function refers to it as soon as no table has that name.
+ * Without arguments, it would also read a later table of that name. */
+static bool access_stored_source(Parse *parse, const char *name, bool is_call)
 {
     if (access_is_table_function(parse->db, name)) {
         if (!access_ask(parse, ACCESS_TABLE_FUNCTION, name, NULL)) return false;
-        if (!sqlite3HashFind(&parse->db->aDb[0].pSchema->tblHash, name)) return true;
+        if ((is_call || plain_sqlite3_strnicmp(name, "pragma_", 7) == 0) &&
+            !sqlite3HashFind(&parse->db->aDb[0].pSchema->tblHash, name))
+            return true;
     }
     return access_name(parse, ACCESS_QUERY, name);
 }
@@ -58,7 +61,7 @@ static int access_fix_select(Walker *walker, Select *select)
         const SrcItem *item = &select->pSrc->a[i];
 
         if (!item->fg.isSubquery && !access_is_cte(parse->pWith, item) &&
-            !access_stored_source(parse, item->zName))
+            !access_stored_source(parse, item->zName, item->fg.isTabFunc))
             return WRC_Abort;
     }
     return fixSelectCb(walker, select);
@@ -213,7 +216,7 @@ static void access_new_virtual_table(Parse *parse, const Table *table)
             access_fail(parse, "not authorized: a user with table permissions cannot "
                                "create a TEMP virtual table that reads another table");
         else if (name && *name)
-            access_stored_source(parse, name);
+            access_stored_source(parse, name, false);
         sqlite3_free(name);
         access_module_function(parse, arguments[0], arguments[i], &rc);
     }

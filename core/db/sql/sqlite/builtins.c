@@ -30,6 +30,12 @@ static void builtins_regexp(sqlite3_context *ctx, int argc, sqlite3_value **argv
     builtins_end_call(ctx);
 }
 
+static void builtins_percentile_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
+{
+    percentStep(ctx, argc, argv);
+    builtins_end_call(ctx);
+}
+
 static void builtins_percentile_inverse(sqlite3_context *ctx, int argc,
                                         sqlite3_value **argv)
 {
@@ -70,17 +76,16 @@ static void builtins_draw(sqlite3_context *ctx, int len, void *out)
 
 /* --- lookups ------------------------------------------------------------------------- */
 
+/* No SQLITE_INNOCUOUS: in a FuncDef, that bit means SQLITE_FUNC_UNSAFE. */
 #define PERCENTILE(name, argc, kind)                                                     \
-    WAGGREGATE(name, argc, kind, 0, percentStep, builtins_percentile_final,              \
+    WAGGREGATE(name, argc, kind, 0, builtins_percentile_step, builtins_percentile_final, \
                builtins_percentile_value, builtins_percentile_inverse,                   \
-               SQLITE_INNOCUOUS | SQLITE_SELFORDER1)
+               SQLITE_SELFORDER1)
 
-/* Replaces SQLite's lookup. A stored schema is parsed alike on all connections, and neither an
- * application's function nor a wrong number of arguments makes it unreadable. */
-FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int argc, u8 encoding,
-                             u8 creates)
+enum { BUILTINS_ANY_ARITY = -2 };
+
+static FuncDef *builtins_find_function(const char *name, int argc)
 {
-    enum { ANY_ARITY = -2 };
     static FuncDef functions[] = {
         FUNCTION(vector, 1, 0, 0, vector_to_blob),
         FUNCTION(vector32, 1, 0, 0, vector_to_blob),
@@ -103,17 +108,28 @@ FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int argc, u8 encodin
         PERCENTILE(percentile_cont, 2, 0),
         PERCENTILE(percentile_disc, 2, 1),
     };
+
+    for (FuncDef *f = functions; f < functions + ArraySize(functions); f++)
+        if ((f->nArg == argc || f->nArg < 0 || argc == BUILTINS_ANY_ARITY) &&
+            plain_sqlite3StrICmp(f->zName, name) == 0)
+            return f;
+    return NULL;
+}
+
+/* Replaces SQLite's lookup. A stored schema is parsed alike on all connections, and neither an
+ * application's function nor a wrong number of arguments makes it unreadable. */
+FuncDef *sqlite3FindFunction(sqlite3 *db, const char *name, int argc, u8 encoding,
+                             u8 creates)
+{
     FuncDef *found = plain_sqlite3FindFunction(db, name, argc, encoding, creates);
 
     if (creates) return found;
     if (found && !(db->init.busy && (found->funcFlags & SQLITE_FUNC_DIRECT)))
         return found;
-    if (db->init.busy ? argc == ANY_ARITY : db->hides_builtins) return found;
-    for (FuncDef *f = functions; f < functions + ArraySize(functions); f++)
-        if ((f->nArg == argc || f->nArg < 0 || argc == ANY_ARITY) &&
-            plain_sqlite3StrICmp(f->zName, name) == 0)
-            return f;
-    return found;
+    if (db->init.busy ? argc == BUILTINS_ANY_ARITY : db->hides_builtins) return found;
+    FuncDef *added = builtins_find_function(name, argc);
+
+    return added ? added : found;
 }
 
 /* For each name that is not a table's, with the module of that name, if any. */
@@ -140,4 +156,61 @@ static Module *builtins_find_module(sqlite3 *db, const char *name, Module *found
 void builtins_hide(sqlite3 *db)
 {
     db->hides_builtins = 1;
+}
+
+/* --- new schema objects -------------------------------------------------------------- */
+
+/* CREATE and ALTER run without an application's functions, so such a call would change its
+ * meaning. A driver finds out with EXPLAIN. */
+static int builtins_check_call(Walker *walker, Expr *call)
+{
+    Parse *pParse = walker->pParse;
+    sqlite3 *db = pParse->db;
+
+    if (call->op != TK_FUNCTION || db->init.busy || IN_SPECIAL_PARSE) return WRC_Continue;
+    const char *name = call->u.zToken;
+    const ExprList *arguments =
+        ExprHasProperty(call, EP_TokenOnly) ? NULL : call->x.pList;
+    int argc = arguments ? arguments->nExpr : 0;
+    const FuncDef *found = plain_sqlite3FindFunction(db, name, argc, ENC(db), 0);
+
+    if (!found || !(found->funcFlags & SQLITE_FUNC_DIRECT) ||
+        !builtins_find_function(name, argc))
+        return WRC_Continue;
+    sqlite3ErrorMsg(pParse,
+                    "cannot use the application's %s() in CREATE or ALTER, where the "
+                    "server's function "
+                    "of that name would run instead; nothing was applied; "
+                    "to use the server's, run this on a connection without yours",
+                    name);
+    return WRC_Abort;
+}
+
+static void builtins_check_select(Parse *parse, Select *select)
+{
+    Walker walker = {.pParse = parse,
+                     .xExprCallback = builtins_check_call,
+                     .xSelectCallback = sqlite3SelectWalkNoop};
+
+    sqlite3WalkSelect(&walker, select);
+}
+
+/* A default or a generated column. */
+void sqlite3ColumnSetExpr(Parse *parse, Table *table, Column *column, Expr *value)
+{
+    Walker walker = {.pParse = parse, .xExprCallback = builtins_check_call};
+
+    sqlite3WalkExpr(&walker, value);
+    plain_sqlite3ColumnSetExpr(parse, table, column, value);
+}
+
+/* A CHECK constraint or an index. */
+int sqlite3ResolveSelfReference(Parse *parse, Table *table, int type, Expr *value,
+                                ExprList *list)
+{
+    Walker walker = {.pParse = parse, .xExprCallback = builtins_check_call};
+
+    if (sqlite3WalkExpr(&walker, value) || sqlite3WalkExprList(&walker, list))
+        return SQLITE_ERROR;
+    return plain_sqlite3ResolveSelfReference(parse, table, type, value, list);
 }
