@@ -87,6 +87,31 @@ def test_unsupported_uses_fail_and_change_nothing(pair):
     assert list(db.iterdump()) == list(reference.iterdump())
 
 
+def test_the_schema_never_calls_the_servers_function_in_place_of_the_programs(pair):
+    db, reference = pair
+    for each in pair:
+        each.create_function("uuid", 0, lambda: "mine")
+    for sql in ("CREATE TABLE u(v CHECK (v REGEXP 'a'))", "CREATE TEMP TABLE u(v CHECK (v REGEXP 'a'))", "CREATE TABLE u(v DEFAULT (uuid()))",
+                "CREATE TABLE u(v, w AS (v REGEXP 'a'))", "CREATE INDEX u ON t(v) WHERE v REGEXP 'a'", "CREATE INDEX u ON t(v REGEXP 'a')",
+                "CREATE VIEW u AS SELECT (SELECT uuid())", "CREATE TEMP VIEW u AS SELECT uuid()",
+                "CREATE TRIGGER u AFTER DELETE ON t BEGIN INSERT INTO t(v) VALUES (uuid()); END",
+                "CREATE TABLE u AS WITH c AS (SELECT uuid()) SELECT * FROM c", "ALTER TABLE t ADD w AS (v REGEXP 'a')", "ALTER TABLE t ADD CHECK (v NOT REGEXP '^$')"):
+        with pytest.raises(sqlite3.OperationalError, match="cannot use the application's"):
+            db.execute(sql)
+    for sql in "CREATE TABLE twice(id)", "BEGIN", "CREATE TABLE uuid(id PRIMARY KEY)", "ALTER TABLE uuid ADD regexp REFERENCES uuid(id)", "COMMIT":
+        assert observe(db, "execute", sql) == observe(reference, "execute", sql), sql
+
+
+def test_a_query_with_the_programs_function_uses_no_index_on_the_servers(node):
+    node.start().execute("CREATE TABLE t(v)", "INSERT INTO t VALUES ('é'), ('a')", r"CREATE INDEX words ON t(v) WHERE v REGEXP '^\w$'",
+                         "CREATE INDEX ids ON t(uuid_str(v))")
+    with closing(rqlited.connect(hosts(node))) as db:
+        db.create_function("regexp", 2, lambda pattern, value: bool(re.search(pattern, value)), deterministic=True)
+        db.create_function("uuid_str", 1, str.upper, deterministic=True)
+        assert db.execute(r"SELECT v FROM t WHERE v REGEXP '^\w$' ORDER BY v").fetchall() == [("a",), ("é",)]
+        assert db.execute("SELECT v FROM t WHERE uuid_str(v) = 'A'").fetchall() == [("a",)]
+
+
 def test_traces_match_sqlite3(pair):
     traces = [], []
     for db, trace in zip(pair, traces, strict=True):

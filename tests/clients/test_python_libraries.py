@@ -3,6 +3,7 @@ import asyncio
 import runpy
 import subprocess
 import sys
+from contextlib import closing
 
 import pandas
 import pytest
@@ -200,11 +201,20 @@ def test_column_named_regexp_is_no_application_function(engine, node):
     node.execute("CREATE TABLE rule (regexp TEXT)")
     with engine.connect() as connection:
         connection.exec_driver_sql("INSERT INTO rule (regexp) VALUES (?)", [("a",), ("b",)])
-        assert connection.connection.dbapi_connection._session.functions is None  # they would disable streaming and batches
+        session = connection.connection.dbapi_connection._session
+        assert not session.uses_functions(rqlited._sql.scan("INSERT INTO rule (regexp) VALUES (?)"))  # it would not be batched
         update = sa.text("UPDATE rule SET regexp = regexp || 'x' WHERE regexp REGEXP :pattern")
         assert connection.execute(update, [{"pattern": "^a"}, {"pattern": "x"}]).rowcount == 2
         connection.commit()
     assert node.query("SELECT * FROM rule") == [["axx"], ["b"]]
+
+
+def test_regexp_is_pythons_on_a_raw_connection_and_refused_in_the_schema(engine):
+    with closing(engine.raw_connection()) as raw:
+        assert raw.cursor().execute(r"SELECT 'é' REGEXP '^\w$'").fetchall() == [(1,)]
+    table = sa.Table("names", sa.MetaData(), sa.Column("name", sa.Text), sa.CheckConstraint(sa.column("name").regexp_match(r"^\w+$")))
+    with pytest.raises(sa.exc.OperationalError, match="the application's REGEXP"):
+        table.create(engine)
 
 
 def test_regexp_match_works_in_asyncio_and_in_a_stream(node):

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from . import _encode, _sql, errors
+from . import _encode, _sql, _values, errors
 from . import database_pb2 as pb
 from ._remote import Remote
 from ._reply import MissingCalls, Reply
@@ -64,9 +64,18 @@ class Functions:
     def __init__(self, remote: Remote) -> None:
         self._remote = remote
         self._registered: dict[str, dict[int, _Function]] = {}  # by name and number of arguments
+        self._offered: set[str] = set()
 
-    def __contains__(self, name: str) -> bool:
-        return name in self._registered
+    def offer(self, name: str, count: int, call: Callable[..., Any]) -> None:
+        """Register a deterministic default, without a request. The program's or an extension's function of that name wins."""
+        if name not in self._registered:
+            self._registered[name] = {count: _Function(call, True)}
+            self._offered.add(name)
+
+    def _withdraw(self, name: str) -> None:
+        if name in self._offered:
+            self._offered.remove(name)
+            del self._registered[name]
 
     async def register(self, name: str, count: int, call: Callable[..., Any] | None, deterministic: bool) -> None:
         if not isinstance(name, str) or not isinstance(count, int):
@@ -78,6 +87,7 @@ class Functions:
         # Views, triggers and indexes would go on using the server's function, unnoticed.
         if _sql.fold(name) in await self._server_functions():
             raise sqlite3.NotSupportedError(f"cannot override the server's function {name}(); use it, or choose another name")
+        self._withdraw(_sql.fold(name))
         self._registered.setdefault(_sql.fold(name), {})[count] = _Function(call, deterministic)
 
     async def _server_functions(self) -> set[str]:
@@ -106,11 +116,21 @@ class Functions:
         values = invocation.arguments[:-1 if numbered else None]
         return _encode.call(miss, _evaluate(self._find(invocation.function, len(values)), values))
 
+    async def _check_definition(self, statement: _sql.Statement) -> None:
+        """DDL runs without these functions, so a call could reach the server's of the same name. Only SQLite can tell it from a table or a type."""
+        explain = _sql.scan("EXPLAIN " + statement.sql.lstrip("; \t\r\n"))
+        await self.run(explain, _values.bind(explain, [None] * explain.parameter_count), commits=False)
+
     async def run(self, statement: _sql.Statement, request: bytes, commits: bool) -> Reply:
         """Like Remote.run(). Rows are buffered, because only the end of a run shows whether they are valid."""
+        for name in self._offered.intersection(statement.calls):
+            if name in await self._server_functions():
+                self._withdraw(name)
         names = [name for name in statement.calls if name in self._registered]
-        if statement.verb not in ("SELECT", "VALUES", "EXPLAIN", *_sql.DML):
-            return await self._remote.run(request, commits)  # the name may be a table or a type; the server rejects a call
+        if names and statement.verb in ("CREATE", "ALTER"):
+            await self._check_definition(statement)
+        if not names or statement.verb not in ("SELECT", "VALUES", "EXPLAIN", *_sql.DML):
+            return await self._remote.run(request, commits)
         for name in names if statement.verb != "EXPLAIN" else ():  # it may explain DDL
             for count in set(statement.calls[name]) - {_sql.UNKNOWN_COUNT}:
                 self._find(name, count)

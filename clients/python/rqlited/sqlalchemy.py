@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Coroutine
-from contextlib import suppress
 from typing import Any
 
 from sqlalchemy import __version__, event, exc, pool, util
@@ -15,6 +14,7 @@ from sqlalchemy.sql.util import surface_selectables_only
 import rqlited
 
 from . import _options, _sql
+from ._functions import Functions
 from ._transport import Transport
 from ._values import Parameters
 
@@ -53,16 +53,6 @@ def _reject_lost_temp(dbapi_connection: object, *_: object) -> None:
 
 def _regexp(pattern: str, text: str | None) -> bool | None:
     return None if text is None else bool(re.search(pattern, text))
-
-
-def _provide_regexp(cursor: Any, statement: str) -> None:
-    """REGEXP means Python's, as with sqlite3, unless the program or an extension defines it."""
-    if "regexp" not in statement.lower() or "regexp" not in _sql.scan(statement).calls:
-        return
-    connection = getattr(cursor.connection, "driver_connection", cursor.connection)
-    if "regexp" not in (connection._session.functions or ()):
-        with suppress(rqlited.NotSupportedError):
-            cursor.connection.create_function("regexp", 2, _regexp, deterministic=True)
 
 
 class Dialect(SQLiteDialect):
@@ -117,25 +107,16 @@ class Dialect(SQLiteDialect):
         vectors = _vectors.reflect_indexes(connection, table_name, schema) if pragma == "index_list" and rows else {}
         return [row for row in rows if row[1] not in vectors] if vectors else rows
 
-    def do_execute(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
-        _provide_regexp(cursor, statement)
-        cursor.execute(statement, parameters)
-
-    def do_execute_no_params(self, cursor: Any, statement: str, context: Any = None) -> None:
-        _provide_regexp(cursor, statement)
-        cursor.execute(statement)
-
-    def do_executemany(self, cursor: Any, statement: str, parameters: Any, context: Any = None) -> None:
-        _provide_regexp(cursor, statement)
-        cursor.executemany(statement, parameters)
-
     def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
         return rqlited.sqlite_version_info
 
     def on_connect(self) -> Any:
-        def note_options(connection: rqlited.Connection) -> None:
+        def set_up(connection: rqlited.Connection) -> None:
             self._takes_lease = connection.isolation_level in ("IMMEDIATE", "EXCLUSIVE")
-        return note_options
+            session = connection._session
+            session.functions = session.functions or Functions(session.remote)
+            session.functions.offer("regexp", 2, _regexp)  # REGEXP means Python's, as with sqlite3
+        return set_up
 
     def get_isolation_level_values(self, dbapi_connection: Any) -> list[str]:
         return ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "IMMEDIATE", "AUTOCOMMIT"]
