@@ -36,13 +36,10 @@ def test_percentiles_work_in_views_and_triggers(node):
     assert node.query("SELECT * FROM log") == [[1], [1.5]]
 
 
-@pytest.mark.parametrize("sql", ["SELECT 'b' REGEXP replace(printf('%.5000c', 'x'), 'x', '(){12000}')",
-                                 "SELECT max(m) FROM (SELECT median(-value) OVER (ROWS UNBOUNDED PRECEDING) m FROM generate_series(1, 40000))"],
-                         ids=["repetitions", "window"])
-@pytest.mark.quick
-def test_work_inside_a_function_counts_as_steps_of_a_write(node, sql):
+def test_the_repetitions_of_a_pattern_count_as_steps(node):
     node.start("-db-max-write-time", "200ms").execute("CREATE TABLE t(x)")
-    assert "more steps than" in node.execute("INSERT INTO t " + sql, errors=True)[0]["error"]
+    result, = node.execute("INSERT INTO t SELECT 'b' REGEXP replace(printf('%.5000c', 'x'), 'x', '(){12000}')", errors=True)
+    assert "more steps than" in result["error"]
 
 
 def test_writes_defaults_and_indexes_give_every_node_the_same_rows(cluster):

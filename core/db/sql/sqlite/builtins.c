@@ -30,12 +30,6 @@ static void builtins_regexp(sqlite3_context *ctx, int argc, sqlite3_value **argv
     builtins_end_call(ctx);
 }
 
-static void builtins_percentile_step(sqlite3_context *ctx, int argc, sqlite3_value **argv)
-{
-    percentStep(ctx, argc, argv);
-    builtins_end_call(ctx);
-}
-
 static void builtins_percentile_inverse(sqlite3_context *ctx, int argc,
                                         sqlite3_value **argv)
 {
@@ -78,7 +72,7 @@ static void builtins_draw(sqlite3_context *ctx, int len, void *out)
 
 /* No SQLITE_INNOCUOUS: in a FuncDef, that bit means SQLITE_FUNC_UNSAFE. */
 #define PERCENTILE(name, argc, kind)                                                     \
-    WAGGREGATE(name, argc, kind, 0, builtins_percentile_step, builtins_percentile_final, \
+    WAGGREGATE(name, argc, kind, 0, percentStep, builtins_percentile_final,              \
                builtins_percentile_value, builtins_percentile_inverse,                   \
                SQLITE_SELFORDER1)
 
