@@ -96,6 +96,8 @@ def test_sqlalchemy_sets_the_level_for_one_connection_and_the_pool_restores_it(c
         engine = sa.create_engine(url(node) + query)
         for level in "READ COMMITTED", "SERIALIZABLE", "REPEATABLE READ":
             assert sees_later_commit(engine.execution_options(isolation_level=level)) == (level == "READ COMMITTED")
+            with engine.execution_options(isolation_level=level).connect() as connection:
+                assert connection.get_isolation_level() == level
             assert sees_later_commit(engine) == default
         engine.dispose()
 

@@ -122,15 +122,15 @@ class Dialect(SQLiteDialect):
         return ["SERIALIZABLE", "REPEATABLE READ", "READ COMMITTED", "IMMEDIATE", "AUTOCOMMIT"]
 
     def get_isolation_level(self, dbapi_connection: Any) -> str:
-        if dbapi_connection.isolation_level == _options.READ_COMMITTED:
-            return _options.READ_COMMITTED
+        if dbapi_connection.isolation_level in (_options.READ_COMMITTED, "REPEATABLE READ"):
+            return dbapi_connection.isolation_level
         return "IMMEDIATE" if dbapi_connection.isolation_level in ("IMMEDIATE", "EXCLUSIVE") else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Any, level: str) -> None:
         dbapi_connection.autocommit = level == "AUTOCOMMIT"
         if self._takes_lease and level == _options.READ_COMMITTED:  # the option immediate wins
             level = "IMMEDIATE"
-        dbapi_connection.isolation_level = level if level in ("IMMEDIATE", _options.READ_COMMITTED) else ""
+        dbapi_connection.isolation_level = "" if level in ("SERIALIZABLE", "AUTOCOMMIT") else level
 
     def detect_autocommit_setting(self, dbapi_connection: Any) -> bool:
         return dbapi_connection.autocommit is True
