@@ -1282,10 +1282,10 @@ components:
         type: object
         properties:
           timestamp: {type: string, format: date-time}
-          kind: {type: string, enum: [slow query, schema change, large write, commit, load, change of users]}
+          kind: {type: string, enum: [slow query, schema change, large write, transaction, load, change of users]}
           duration: {type: number, description: Seconds.}
-          raft_index: {type: integer, description: 0 if the request has no log entry.}
-          failed: {type: boolean}
+          raft_index: {type: integer, description: 0 if it is not known or the change was not applied.}
+          outcome: {type: string, enum: ['', applied, failed, rolled back, pending, queued, unknown]}
           user: {type: string}
           sql: {type: string, description: Without literals.}
     ActivityItem:

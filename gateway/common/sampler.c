@@ -97,18 +97,21 @@ static uint64_t sampler_number(struct doc *root, const char *path)
     return d && d->type == DOC_UINT ? d->v.u : 0;
 }
 
-/* Interpolates within a bucket, as Prometheus does. */
-static uint64_t sampler_quantile_us(const uint64_t *counts, double rank)
+/* Interpolates within a bucket, as Prometheus does. The highest ends at the longest request. */
+static uint64_t sampler_quantile_us(const uint64_t *counts, uint64_t rank,
+                                    uint64_t longest_ns)
 {
-    double low = 0;
+    uint64_t low = 0;
 
-    for (unsigned i = 0; i < HISTOGRAM_BOUNDS && rank > 0; i++) {
-        const double high = (double)histogram_bound_ns(i) / 1000, n = (double)counts[i];
+    for (unsigned i = 0; i <= HISTOGRAM_BOUNDS && rank > 0; i++) {
+        uint64_t high = i < HISTOGRAM_BOUNDS ? histogram_bound_ns(i) : low;
 
-        low = rank <= n ? low + (high - low) * rank / n : high;
-        rank -= n;
+        if (longest_ns > low && (longest_ns < high || high == low)) high = longest_ns;
+        if (rank <= counts[i]) return (low + (high - low) / counts[i] * rank) / 1000;
+        rank -= counts[i];
+        low = high;
     }
-    return (uint64_t)low;
+    return 0;
 }
 
 static void sampler_measure(struct sampler *s, struct doc *store, uint64_t v[FIELDS])
@@ -127,8 +130,10 @@ static void sampler_measure(struct sampler *s, struct doc *store, uint64_t v[FIE
     for (size_t i = 0; i <= HISTOGRAM_BOUNDS; i++)
         v[REQUESTS] += counts[i] = atomic_exchange(&s->backend->audit.requests[i], 0);
     v[ERRORS] = atomic_exchange(&s->backend->audit.errors, 0);
-    v[MEDIAN] = sampler_quantile_us(counts, 0.5 * (double)v[REQUESTS]);
-    v[P99] = sampler_quantile_us(counts, 0.99 * (double)v[REQUESTS]);
+    const uint64_t longest_ns = atomic_exchange(&s->backend->audit.longest_ns, 0);
+
+    v[MEDIAN] = sampler_quantile_us(counts, (v[REQUESTS] + 1) / 2, longest_ns);
+    v[P99] = sampler_quantile_us(counts, v[REQUESTS] - v[REQUESTS] / 100, longest_ns);
     for (struct doc *p = json_doc_at(store, "figures.peers")->v.kids.first; p;
          p = p->next)
         if (sampler_number(p, "lag") > v[LAG]) v[LAG] = sampler_number(p, "lag");

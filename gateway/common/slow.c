@@ -21,7 +21,7 @@ static struct audit_call slow_call(const struct http_exchange *x, uint64_t start
 
 void slow_log_outcome(const struct http_exchange *x, const struct request *q,
                       Rqlite__Statement *const *list, size_t n, uint64_t rows,
-                      bool failed)
+                      const struct summary *summary)
 {
     const struct sql_call *s = q ? sql_call_of(q) : NULL;
     /* One exchange may make many calls. */
@@ -31,7 +31,7 @@ void slow_log_outcome(const struct http_exchange *x, const struct request *q,
     c.statements = list;
     c.n_statements = n;
     c.rows = rows;
-    c.failed = failed;
+    if (summary) c.summary = *summary;
     if (s) {
         audit_describe_connection(&c, &s->call);
     } else if (q) {
@@ -39,6 +39,7 @@ void slow_log_outcome(const struct http_exchange *x, const struct request *q,
     } else {
         auth_credentials((struct http_exchange *)x, &c.user, &password);
         c.may_have_written = true;
+        c.outcome = AUDIT_QUEUED;
     }
     audit_sql(&backend_of(x)->audit, &c);
 }
@@ -46,7 +47,7 @@ void slow_log_outcome(const struct http_exchange *x, const struct request *q,
 void slow_log(const struct http_exchange *x, const struct request *q,
               Rqlite__Statement *const *list, size_t n, uint64_t rows)
 {
-    slow_log_outcome(x, q, list, n, rows, false);
+    slow_log_outcome(x, q, list, n, rows, NULL);
 }
 
 void slow_log_load(const struct http_exchange *x, const struct request *q)

@@ -10,15 +10,16 @@
 #include "core/fsm/request/request.h"
 
 struct http_exchange;
+struct summary;
 
 /* q has ended. If it is part of a sql_call, so has that. rows: returned or changed. */
 void slow_log(const struct http_exchange *x, const struct request *q,
               Rqlite__Statement *const *list, size_t n, uint64_t rows);
-/* The same, where the caller knows whether a statement has failed. q is NULL for a queued
- * write, which has only been accepted. */
+/* The same for a request that may be no sql_call. q and summary are NULL for a queued write,
+ * which has only been accepted. */
 void slow_log_outcome(const struct http_exchange *x, const struct request *q,
                       Rqlite__Statement *const *list, size_t n, uint64_t rows,
-                      bool failed);
+                      const struct summary *summary);
 
 void slow_log_load(const struct http_exchange *x, const struct request *q);
 /* q has changed a user. change is logged as it is, such as "remove ana". */

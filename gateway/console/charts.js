@@ -6,6 +6,7 @@ const Charts = {
   COLOURS: 5,
   GAP_MS: 100,
   EVENTS: {'slow query': 'warn', 'schema change': 'info', 'new leader': 'good'},
+  OUTCOMES: {failed: 'bad', unknown: 'warn', 'rolled back': 'warn'},
   range: null,
   end: 0,
   nodes: [], // {id, points, events}; a point is a sample's values, and the times `from` and `at`
@@ -54,7 +55,7 @@ const Charts = {
     return e;
   },
 
-  /* A path in a 100 by 100 box. An isolated value becomes a dot. */
+  /* A path in a 100 by 100 box. An isolated value is a subpath without length. */
   path(points, value, top) {
     return points.map((p, i) => {
       if (value(p) === null) return '';
@@ -69,7 +70,10 @@ const Charts = {
     const plot = this.svg('svg', {viewBox: '0 0 100 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': title + ', last ' + this.range.label},
       this.svg('path', {class: 'grid', d: 'M0 0H100M0 50H100M0 100H100'}),
       this.svg('path', {class: 'leader-change', d: changes.map(c => 'M' + this.x(c.at) + ' 0V100').join('')}),
-      ...this.nodes.map((n, i) => this.svg('path', {class: 'series-' + i % this.COLOURS, d: this.path(n.points, value, top)})),
+      ...this.nodes.flatMap((n, i) => {
+        const d = this.path(n.points, value, top), series = 'series-' + i % this.COLOURS;
+        return [this.svg('path', {class: series, d}), this.svg('path', {class: series + ' dots', d: d.match(/M[^ML]*(?=M|$)/g)?.join('') ?? ''})];
+      }),
       this.svg('path', {class: 'pointer'}));
     plot.addEventListener('pointermove', e => {
       const box = plot.getBoundingClientRect();
@@ -101,10 +105,10 @@ const Charts = {
     const events = [...changes.map(c => ({at: c.at, node: c.id, kind: 'new leader', text: `Node ${c.id} leads in term ${c.term}`})),
       ...this.nodes.flatMap(n => n.events.map(e => ({...e, at: Date.parse(e.timestamp), node: n.id})))];
     const items = events.filter(e => this.end - e.at <= this.range.ms).sort((a, b) => b.at - a.at)
-      .map(e => ({...e, id: [this.range.ms, e.node, e.kind, e.timestamp ?? e.at, e.text].join()}));
+      .map(e => ({...e, id: [this.range.ms, e.node, e.kind, e.timestamp ?? e.at, e.text ?? e.sql].join()}));
     const cell = (label, text, kind = '') => el('td' + kind, {'data-label': label}, text || '–');
     Activity.updateRows('events', items, e => el('tr', {}, cell('Time', this.clock(e.at)),
-      el('td', {}, el('span.badge.' + (e.failed ? 'bad' : this.EVENTS[e.kind] ?? 'info'), {}, e.kind + (e.failed ? ', failed' : ''))),
+      el('td', {}, el('span.badge.' + (this.OUTCOMES[e.outcome] ?? this.EVENTS[e.kind] ?? 'info'), {}, e.kind + (e.outcome ? ', ' + e.outcome.replace('unknown', 'outcome unknown') : ''))),
       el('td.statement', {}, e.text ?? Activity.code(e.sql)), cell('Duration', e.duration && duration(e.duration), '.number'),
       cell('Raft index', e.raft_index && String(e.raft_index), '.number'), cell('User', e.user), cell('Node', e.node)), () => {});
     $('events-title').parentNode.hidden = items.length === 0;

@@ -80,6 +80,9 @@ async function whyNoLeader() {
   return '';
 }
 
+const otherUsersText = health => health?.other_users?.length
+  ? `The users files of the leader and of node ${health.other_users.join(', ')} differ. Either may be outdated: give every node the right one.` : '';
+
 /* The leader's view of the cluster, and this node's view of its peers, certificates and backups. nodes is null if unknown. */
 function healthCard(status, nodes) {
   const hasLeader = !!status.store?.leader?.node_id, health = {...status.store?.health}, spare = hasLeader ? health.spare_voters : undefined;
@@ -94,9 +97,9 @@ function healthCard(status, nodes) {
     health.split && 'The cluster is split: another one has the same members.',
     spare <= 0 && health.voters > 1 && (spare < 0 ? 'Too few voters are healthy for writes.' : 'One more failure would stop writes.'),
     ...[['missing_voters', 'Not responding'], ['missing_replicas', 'Read replica not responding'],
-      ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock'],
-      ['other_users', 'Different users file']]
+      ['full_voters', 'Out of space'], ['lagging_voters', 'Lagging'], ['wrong_clocks', 'Wrong clock']]
       .map(([key, text]) => health[key]?.length && text + ': node ' + health[key].join(', ') + '.'),
+    otherUsersText(health),
     expiryDays < CERTIFICATE_WARNING_DAYS && (expiryDays > 0 ? 'A certificate expires soon.' : 'A certificate has expired.'),
     status.auto_backups?.last_error && 'The last backup failed: ' + status.auto_backups.last_error,
   ].filter(Boolean);
@@ -160,6 +163,7 @@ function showHead({store = {}, build = {}}) {
   $('leader-id').textContent = Seen.leader || 'none';
   $('not-seen').hidden = true;
   showAge(false);
+  for (const p of document.querySelectorAll('.other-users')) p.hidden = !(p.textContent = otherUsersText(store.health));
   $('version').textContent = build.version || '–';
   document.title = (store.node_id ? store.node_id + ' · ' : '') + 'rqlited console';
 }

@@ -22,14 +22,19 @@ const Users = {
     $('users-note').textContent = failed ? users.message
       : (users.length ? '' : 'The cluster keeps no users yet. ') + 'Those of the users file are not listed.';
     if (!failed) $('users').replaceChildren(plainTable('Users', ['Name', 'Permissions', 'Expires', 'Action'], users.map(user => [
-      user.username, user.perms.join(' '), this.expiry(user.expires),
+      user.username, user.perms.map(p => /[\s,]/.test(p) ? `"${p}"` : p).join(' '), this.expiry(user.expires),
       el('button', {type: 'button', onclick: () => guarded(() => this.remove(user.username))}, 'Remove')])));
   },
 
   expiry: time => !time ? 'never' : new Date(time) > new Date() ? new Date(time).toLocaleString() : el('span.badge.warn', {}, 'expired'),
 
+  /* At spaces and commas outside quotes. */
+  split: text => (text.match(/("[^"]*"|'[^']*'|[^\s,])+/g) ?? []).map(word => word.replace(/(["'])(.*?)\1/g, '$2')),
+
   async add() {
-    const name = $('user-name').value.trim(), perms = $('user-perms').value.split(/[\s,]+/).filter(Boolean);
+    const name = $('user-name').value.trim(), perms = this.split($('user-perms').value);
+    if (/^\.{0,2}$/.test(name)) throw new Error('Enter a name for the user.'); // a URL cannot end in these
+    if (perms.length === 0) throw new Error('Enter at least one permission, such as query.');
     const {password} = await this.ask('users/' + encodeURIComponent(name), {
       method: 'PUT', body: JSON.stringify({exists: false, perms, expires: $('user-expires').value.trim() || null})});
     $('user-form').reset();

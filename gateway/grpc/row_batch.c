@@ -162,6 +162,7 @@ static bool batch_on_row(struct row_sink *sink, const struct db_value *values, s
 static void batch_on_rows_end(struct row_sink *sink, uint64_t elapsed_ns)
 {
     (void)elapsed_ns;
+    summary_add(&((struct row_batch *)sink)->summary, false, 0);
     batch_end_statement((struct row_batch *)sink);
 }
 
@@ -175,6 +176,7 @@ static void batch_on_written(struct row_sink *sink, int64_t last_insert_id,
     grpc_put_number(&b->out, RESULT_LAST_ID, (uint64_t)last_insert_id);
     grpc_put_number(&b->out, RESULT_AFFECTED, (uint64_t)rows_affected);
     b->rows += (uint64_t)rows_affected;
+    summary_add(&b->summary, false, rows_affected);
     batch_end_statement(b);
 }
 
@@ -184,7 +186,7 @@ static void batch_on_failed(struct row_sink *sink, bool read_side, const char *t
     struct row_batch *b = (struct row_batch *)sink;
 
     (void)read_side;
-    b->statement_failed = true;
+    summary_add(&b->summary, true, 0);
     if (len > ERROR_BYTES) len = ERROR_BYTES;
     (void)batch_make_room(b, len);
     batch_open_result(b);
@@ -203,12 +205,18 @@ static void batch_on_request_failed(struct row_sink *sink, bool undone, const ch
 
     why_set(&b->failure, ERR_SQL, "%.*s", (int)len, text);
     b->sqlite_code = grpc_sqlite_code(sink);
-    b->undone = undone;
+    b->undone = b->summary.undone = undone;
+    b->summary.request_failed = true;
 }
 
 static void batch_on_settings(struct row_sink *sink, uint64_t settings)
 {
     ((struct row_batch *)sink)->settings = settings;
+}
+
+static void batch_on_counters(struct row_sink *sink, struct db_counted counters)
+{
+    summary_count(&((struct row_batch *)sink)->summary, counters);
 }
 
 static void batch_on_missed(struct row_sink *sink, const void *invocation, size_t len)
@@ -246,6 +254,7 @@ void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed)
                                             .failed = batch_on_failed,
                                             .request_failed = batch_on_request_failed,
                                             .settings = batch_on_settings,
+                                            .counters = batch_on_counters,
                                             .missed = batch_on_missed,
                                             .room = batch_has_room};
 

@@ -13,6 +13,7 @@
 #include "core/base/budget.h"
 #include "core/base/buf.h"
 #include "core/db/engine/sink.h"
+#include "core/db/sql/summary.h"
 #include "gateway/grpc/status.h"
 
 enum { GRPC_BATCH_BYTES = 64 << 10 };
@@ -38,7 +39,7 @@ struct row_batch {
     struct why failure; /* of the request as a whole, with the next two */
     int sqlite_code;
     bool undone;
-    bool statement_failed;
+    struct summary summary;
 };
 
 void row_batch_init(struct row_batch *b, struct grpc_call *call, bool packed);

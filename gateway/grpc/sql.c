@@ -44,7 +44,7 @@ static void grpc_sql_done(struct grpc_call *c)
     const struct why *why = &s->base.why;
 
     slow_log_outcome(c->x, &s->base, s->message.statements, s->message.n_statements,
-                     s->batch.rows, s->batch.statement_failed);
+                     s->batch.rows, &s->batch.summary);
     if (s->base.kind == REQUEST_EXECUTE) blob_unref(s->execute.request);
     if (why->code) {
         bool rolled_back = s->base.kind == REQUEST_TRANSACT && why->code == ERR_TOO_BIG;

@@ -19,6 +19,7 @@
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 #include "core/db/engine/sink.h"
+#include "core/db/sql/summary.h"
 #include "core/base/budget.h"
 #include "gateway/json/json_write.h"
 #include "gateway/json/params.h"
@@ -52,7 +53,7 @@ struct json_sink {
     struct buf error;       /* owned; the text of request_failed() */
     struct buf warning;     /* owned; that of warned() */
     uint64_t conn_settings; /* of settings(); 0 = unchanged */
-    bool statement_failed;
+    struct summary summary;
     bool request_failed;
     bool undone; /* with all that the request did: its results don't count */
 

@@ -37,7 +37,7 @@ void queue_status(const struct queue *q, struct doc *into);
 
 /* As start(), close_queue(), stop(), drain() and free() of app.h. */
 MUST_USE enum err queue_start(struct queue **out, struct gateway *g,
-                              struct router *router, struct why *why);
+                              struct backend *backend, struct why *why);
 bool queue_close(struct queue *q, enum queue_closer by, bool close);
 void queue_stop(struct queue *q);
 void queue_drain(struct queue *q);

@@ -339,7 +339,7 @@ static bool serve_on_full(struct results_writer *writer)
 void serve_audit(struct work *w, const struct connection_call *call)
 {
     const struct request *q = &w->u.base;
-    struct audit_call c = {.client = w->client, .rows = call ? 0 : w->writer.changed};
+    struct audit_call c = {.client = w->client, .summary = w->writer.summary};
 
     if (!w->received_ns || w->refused) return;
     c.duration_ns = clock_mono_ns(w->router->o.clock) - w->received_ns;

@@ -24,6 +24,7 @@ enum role {
     ROLE_DOT,
     ROLE_IN,
     ROLE_LIKELIHOOD,
+    ROLE_ON,
     ROLE_OPAQUE, /* its arguments may be unquoted strings or generated names */
     ROLE_VALUES
 };
@@ -47,10 +48,12 @@ struct normalizer {
     const char *at, *end;
     const char *fixed; /* start of the text that is not in the pattern yet */
     struct db_token token;
-    bool space;   /* precedes the token */
-    bool in_body; /* past the keywords that give the type of statement */
-    bool opaque;  /* one of them was ROLE_OPAQUE */
-    bool first;   /* the token follows "(" */
+    bool space;     /* precedes the token */
+    bool in_body;   /* past the keywords that give the type of statement */
+    bool opaque;    /* one of them was ROLE_OPAQUE */
+    bool first;     /* the token follows "(" */
+    bool awaits_on; /* CREATE INDEX or TRIGGER, before the ON that names its table */
+    bool indexes;   /* past that ON, where columns may be expressions */
     enum role previous;
     size_t depth;
     enum scope scopes[DEPTH_MAX];
@@ -110,6 +113,16 @@ static bool normalize_is_letter(char c)
     return ((c | ' ') >= 'a' && (c | ' ') <= 'z') || c == '_' || (uint8_t)c >= 0x80;
 }
 
+/* Whether the token is a whole term of an index. */
+static bool normalize_is_indexed_column(const struct normalizer *n)
+{
+    const char *at = n->at, next = normalize_peek(n);
+
+    return *n->token.at != '\'' &&
+           (next == ',' || next == ')' || sql_take(&at, n->end, "asc") ||
+            sql_take(&at, n->end, "desc"));
+}
+
 /* Whether the grammar allows only an identifier where this quoted token is. */
 static bool normalize_is_name(const struct normalizer *n)
 {
@@ -120,7 +133,9 @@ static bool normalize_is_name(const struct normalizer *n)
     case ROLE_AS:
     case ROLE_DOT: return true;
     case ROLE_SEPARATOR:
-        if (normalize_scope(n) == SCOPE_COLUMNS) return true;
+        if (normalize_scope(n) == SCOPE_COLUMNS &&
+            (!n->indexes || normalize_is_indexed_column(n)))
+            return true;
         break;
     default: break;
     }
@@ -200,6 +215,13 @@ static enum role normalize_keyword(const struct db_token *token)
                     KEYWORD("view", ROLE_BEFORE_NAME),
                     KEYWORD("trigger", ROLE_BEFORE_NAME),
                     KEYWORD("column", ROLE_BEFORE_NAME),
+                    KEYWORD("add", ROLE_BEFORE_NAME),
+                    KEYWORD("drop", ROLE_BEFORE_NAME),
+                    KEYWORD("rename", ROLE_BEFORE_NAME),
+                    KEYWORD("constraint", ROLE_BEFORE_NAME),
+                    KEYWORD("references", ROLE_BEFORE_TARGET),
+                    KEYWORD("unique", ROLE_TARGET),
+                    KEYWORD("on", ROLE_ON),
                     KEYWORD("exists", ROLE_BEFORE_TARGET),
                     KEYWORD("into", ROLE_BEFORE_TARGET),
                     KEYWORD("table", ROLE_BEFORE_TARGET),
@@ -235,6 +257,16 @@ static enum role normalize_word(struct normalizer *n)
 
     if (role == ROLE_BY) normalize_set_scope(n, SCOPE_ORDERING);
     if (role == ROLE_CLAUSE) normalize_set_scope(n, SCOPE_EXPRESSIONS);
+    if (role == ROLE_OPAQUE && n->in_body && sql_token_is(&n->token, "to"))
+        return ROLE_BEFORE_NAME; /* RENAME TO */
+    if (role == ROLE_BEFORE_NAME && !n->in_body)
+        n->awaits_on =
+            sql_token_is(&n->token, "index") || sql_token_is(&n->token, "trigger");
+    if (role == ROLE_ON && n->awaits_on) {
+        n->awaits_on = false;
+        n->indexes = true;
+        return ROLE_BEFORE_TARGET;
+    }
     /* IS DISTINCT FROM precedes a value. */
     if (role == ROLE_BEFORE_NAME && n->previous == ROLE_DISTINCT) return ROLE_OTHER;
     if (role != ROLE_OPERAND) return role;

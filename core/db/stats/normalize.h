@@ -23,7 +23,7 @@ struct normalized {
 void normalize_sql(struct normalized *out, const char *sql, const char *end,
                    struct pattern_names *names);
 /* The same for text that may be invalid, cut off, or several statements. It stops at a string
- * that a stray quote may have ended early. Quoted column names are masked like strings. */
+ * that a stray quote may have ended early. Quoted names in expressions are masked like strings. */
 void normalize_unchecked_sql(struct normalized *out, const char *sql);
 
 #endif

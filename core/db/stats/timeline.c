@@ -14,22 +14,26 @@
 #define FILE_NAME "samples"
 #define FILE_HEAD "rqlited samples 1\n"
 
-enum { LINES_MAX = 900, FILE_MAX = 8 << 20 };
+enum { LINES_MAX = 900, FILE_MAX = 16 << 20, RINGS = TIMELINE_EVENTS + 1 };
 
 static const struct {
     size_t lines;
     uint64_t seconds;
-} limits[TIMELINE_SERIES] = {{180, 1800}, {180, 1800}, {LINES_MAX, 86400}, {200, 86400}};
+} limits[RINGS] = {{180, 1800},
+                   {180, 1800},
+                   {LINES_MAX, 86400},
+                   {LINES_MAX / (TIMELINE_SERIES - TIMELINE_EVENTS), 86400}};
 
 struct timeline {
     pthread_mutex_t lock;
     struct ring {
         size_t n;
         struct line {
+            unsigned series;
             uint64_t time_ns;
             char *text;
         } lines[LINES_MAX]; /* oldest first */
-    } rings[TIMELINE_SERIES];
+    } rings[RINGS];
 };
 
 struct timeline *timeline_new(void)
@@ -43,7 +47,7 @@ struct timeline *timeline_new(void)
 void timeline_free(struct timeline *t)
 {
     if (!t) return;
-    for (struct ring *r = t->rings; r < t->rings + TIMELINE_SERIES; r++)
+    for (struct ring *r = t->rings; r < t->rings + RINGS; r++)
         while (r->n > 0) free(r->lines[--r->n].text);
     pthread_mutex_destroy(&t->lock);
     free(t);
@@ -62,7 +66,8 @@ bool timeline_parse(struct timeline_entry *out, const char *line)
 
 void timeline_add(struct timeline *t, struct timeline_entry e, uint64_t replaces_ns)
 {
-    struct ring *r = &t->rings[e.series];
+    const unsigned ring = e.series < RINGS ? e.series : TIMELINE_EVENTS;
+    struct ring *r = &t->rings[ring];
     char *text;
 
     if (asprintf(&text, "%u %" PRIu64 " %" PRIu64 " %s", e.series, e.time_ns, e.user,
@@ -71,11 +76,12 @@ void timeline_add(struct timeline *t, struct timeline_entry e, uint64_t replaces
     pthread_mutex_lock(&t->lock);
     while (r->n > 0 && r->lines[r->n - 1].time_ns >= replaces_ns)
         free(r->lines[--r->n].text);
-    if (r->n == limits[e.series].lines) {
-        free(r->lines[0].text);
-        memmove(r->lines, r->lines + 1, --r->n * sizeof *r->lines);
+    for (size_t i = r->n, newer = 0; i-- > 0;) {
+        if (r->lines[i].series != e.series || ++newer < limits[ring].lines) continue;
+        free(r->lines[i].text);
+        memmove(r->lines + i, r->lines + i + 1, (--r->n - i) * sizeof *r->lines);
     }
-    r->lines[r->n++] = (struct line){e.time_ns, text};
+    r->lines[r->n++] = (struct line){e.series, e.time_ns, text};
     pthread_mutex_unlock(&t->lock);
 }
 
@@ -101,7 +107,7 @@ enum err timeline_save(struct timeline *t, const char *dir, struct why *why)
 
     buf_append_str(&text, FILE_HEAD);
     pthread_mutex_lock(&t->lock);
-    for (const struct ring *r = t->rings; r < t->rings + TIMELINE_SERIES; r++)
+    for (const struct ring *r = t->rings; r < t->rings + RINGS; r++)
         for (size_t i = 0; i < r->n; i++) buf_printf(&text, "%s\n", r->lines[i].text);
     pthread_mutex_unlock(&t->lock);
     buf_append_u8(&text, 0);

@@ -16,13 +16,14 @@
 #include "core/base/arena.h"
 #include "core/base/buf.h"
 
-/* The numbers are stored. TIMELINE_FULL is TIMELINE_RECENT with /debug/vars. */
+/* The numbers are stored. TIMELINE_FULL is TIMELINE_RECENT with /debug/vars. The series from
+ * TIMELINE_EVENTS on have separate limits, and are read together. */
 enum timeline_series {
     TIMELINE_RECENT,
     TIMELINE_FULL,
     TIMELINE_DAY,
     TIMELINE_EVENTS,
-    TIMELINE_SERIES
+    TIMELINE_SERIES = TIMELINE_EVENTS + 9
 };
 
 struct timeline_entry {
@@ -37,7 +38,7 @@ void timeline_free(struct timeline *t);
 bool timeline_parse(struct timeline_entry *out, const char *line);
 
 /* Copies e, or drops it when out of memory. It replaces the entries of its series from
- * replaces_ns on, and the oldest of a full ring. */
+ * replaces_ns on, and the oldest of a full series. */
 void timeline_add(struct timeline *t, struct timeline_entry e, uint64_t replaces_ns);
 
 /* Copies the lines that have not expired, oldest first. Failures are left in the arena. */

@@ -6,6 +6,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/clock.h"
+#include "core/base/conn_settings.h"
 #include "core/base/mutation.h"
 #include "core/fsm/apply/recorder.h"
 #include "core/fsm/apply/remember.h"
@@ -77,6 +78,7 @@ static enum err once_run(struct once *o, struct db *d, const struct db_context *
 
     if (!once_is_queue(key)) return db_apply(d, ctx, req, record, why);
     tally_init(&tally);
+    tally.counters_to = o->recorder.to;
     tally.sink.received_ns = record->received_ns;
     uint64_t begun_ns = clock_mono_ns(clock_real());
 
@@ -105,6 +107,7 @@ static enum err once_run_and_keep(struct once *o, struct db *d,
     enum err e;
 
     recorder_init(r, sink);
+    r->passes_counters = !req->told && !(req->conn_settings & CONN_HAS_COUNTERS);
     e = once_run(o, d, ctx, req, key, why);
     if (recorder_end(r, ctx->index) && !e)
         e = why_set(why, ERR_NOMEM, "keep an answer: out of memory");

@@ -98,7 +98,7 @@ static void recorder_counters(struct row_sink *s, struct db_counted counters)
 {
     struct recorder *r = recorder_of(s);
 
-    sink_counters(&r->kept.sink, counters);
+    if (!r->passes_counters) sink_counters(&r->kept.sink, counters);
     sink_counters(r->to, counters);
 }
 

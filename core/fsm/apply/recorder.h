@@ -15,6 +15,8 @@ struct recorder {
     struct row_sink sink;
     struct row_sink *to; /* NULL: nobody else wants to know */
     bool may_refuse;     /* a row, if to does; else all are kept in any case */
+    bool
+        passes_counters; /* without keeping them: they are only for the audit (summary.h) */
 
     struct results_writer kept; /* in out, unless it is */
     bool too_large;

@@ -156,6 +156,7 @@ static void results_write_rows_end(struct row_sink *s, uint64_t elapsed_ns)
     struct results_writer *w = results_writer_of(s);
     uint8_t *p;
 
+    summary_add(&w->summary, false, 0);
     if (w->stopped) return;
     p = results_begin_message(w, HEADS_MAX);
     if (p == NULL) return;
@@ -172,7 +173,7 @@ static void results_write_written(struct row_sink *s, int64_t last_insert_id,
                                      3 + wire_varint_size(id) + wire_varint_size(rows) +
                                          wire_varint_size(elapsed_ns));
 
-    if (rows_affected > 0) w->changed += (uint64_t)rows_affected;
+    summary_add(&w->summary, false, rows_affected);
     if (p == NULL) return;
     p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), id);
     p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), rows);
@@ -193,6 +194,7 @@ static void results_write_failed(struct row_sink *s, bool read_side, const char 
 {
     struct results_writer *w = results_writer_of(s);
 
+    summary_add(&w->summary, true, 0);
     results_write_code(w);
     uint8_t *p = results_begin_event(w, 5, wire_bytes_size(len) + 2);
     if (p == NULL) return;
@@ -206,6 +208,8 @@ static void results_write_request_failed(struct row_sink *s, bool undone,
     struct results_writer *w = results_writer_of(s);
     uint8_t *p;
 
+    w->summary.request_failed = true;
+    w->summary.undone = undone;
     if (undone && !w->stopped && (p = results_begin_message(w, HEADS_MAX)))
         (void)results_end_event(w, wire_put_number(p, WIRE_TAG(6, WIRE_VARINT), 1));
     results_write_code(w);
@@ -259,6 +263,7 @@ static void results_write_counters(struct row_sink *s, struct db_counted counter
 {
     uint8_t packed[HEADS_MAX], *p = packed;
 
+    summary_count(&results_writer_of(s)->summary, counters);
     p = wire_put_number(p, WIRE_TAG(1, WIRE_VARINT), wire_zigzag(counters.rowid));
     p = wire_put_number(p, WIRE_TAG(2, WIRE_VARINT), wire_zigzag(counters.changes));
     p = wire_put_number(p, WIRE_TAG(3, WIRE_VARINT), wire_zigzag(counters.total));

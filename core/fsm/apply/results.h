@@ -23,6 +23,7 @@
 #include "core/base/buf.h"
 #include "core/base/err.h"
 #include "core/db/engine/sink.h"
+#include "core/db/sql/summary.h"
 
 enum {
     RESULTS_BATCH_BYTES = 64 << 10, /* a message is handed on when it has grown to this */
@@ -41,9 +42,9 @@ struct results_writer {
      * or leave it to grow.  False: no more is wanted. */
     bool (*on_full)(struct results_writer *w);
     uint64_t since_ms; /* with a pace that lets rows go: when the first one of out came */
-    uint64_t changed;  /* rows, by all writes */
-    bool stopped;      /* nothing is written any more */
-    enum err error;    /* ERR_NOMEM, ERR_TOO_BIG: and that is why */
+    struct summary summary;
+    bool stopped;   /* nothing is written any more */
+    enum err error; /* ERR_NOMEM, ERR_TOO_BIG: and that is why */
 };
 
 void results_writer_init(struct results_writer *w,

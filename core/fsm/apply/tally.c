@@ -68,11 +68,17 @@ static void tally_request_failed(struct row_sink *s, bool undone, const char *te
     t->undone = undone;
 }
 
+static void tally_counters(struct row_sink *s, struct db_counted counters)
+{
+    sink_counters(tally_of(s)->counters_to, counters);
+}
+
 static const struct row_sink_ops tally_ops = {.columns = null_columns,
                                               .row = null_row,
                                               .rows_end = tally_rows_end,
                                               .written = tally_written,
                                               .failed = tally_failed,
+                                              .counters = tally_counters,
                                               .request_failed = tally_request_failed};
 
 void tally_init(struct tally *t)

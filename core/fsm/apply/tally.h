@@ -13,6 +13,7 @@
 
 struct tally {
     struct row_sink sink;
+    struct row_sink *counters_to; /* may be NULL */
     struct row_tally found;
     char text[400]; /* of the first failure, or why the request failed */
     bool over;      /* it has, as a whole */

@@ -78,3 +78,14 @@ def test_a_new_page_shows_what_happened_before_a_rolling_restart(cluster: Cluste
     show(page, cluster[3], "ana")
     wait_until(lambda: "does not see" in page.id("top-note").text, "the statistics")
     assert page.id("user").text == "ana" and "payroll" not in page.driver.page_source
+
+
+def test_a_lone_request_is_a_dot_and_events_show_their_outcome(node: Node, browser: Browser) -> None:  # noqa: F811
+    node.start().post("/db/execute", ["CREATE TABLE t(a)", "DROP TABLE missing", "BEGIN", "DROP TABLE t", "ROLLBACK"])
+    browser.open(node.restart(), "activity")
+    browser.wait("#events .badge.bad")
+    run = browser.driver.execute_script
+    assert run("return [...$('events').querySelectorAll('.badge')].map(b => b.textContent).filter(t => t.startsWith('schema')).sort()") == [
+        "schema change, applied", "schema change, failed", "schema change, rolled back"]
+    path, width = run("const p = $('charts').children[2].querySelector('.dots'); return [p.getAttribute('d'), getComputedStyle(p).strokeWidth]")
+    assert path.endswith("h0") and "L" not in path and width == "6px"

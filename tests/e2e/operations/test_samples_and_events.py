@@ -43,6 +43,14 @@ def test_samples_and_events_survive_a_restart(node: Node) -> None:
     assert metadata["http"]["queries"]["type"] == "counter"
 
 
+def test_the_latency_of_a_lone_request_is_exact(node: Node) -> None:
+    node.start().execute("CREATE TABLE t(a)")
+    node.restart()
+    (period,) = (s["values"]["period"] for s in samples(node) if s["values"]["period"]["requests"])
+    (event,) = (e for e in node.get("/metrics/samples").json["events"] if e["kind"] == "schema change")
+    assert period["latency_median"] == period["latency_p99"] == pytest.approx(event["duration"] * 1e6, abs=1)
+
+
 def test_since_and_at_select_samples(node: Node) -> None:
     node.start().restart()
     first, second = wait_until(lambda: len(found := samples(node)) > 1 and found[:2], "two samples")
@@ -108,7 +116,7 @@ def test_a_schema_change_is_logged_by_the_node_that_receives_it(cluster: Cluster
     create, drop, failed, queued = logged(node, "schema change")
     assert (create["sql"], queued["sql"]) == ("CREATE TABLE t(a DEFAULT ?)", "CREATE TABLE queued(a)")
     assert (drop["sql"], drop["raft_index"]) == ('DROP TABLE IF EXISTS "t"', index) and drop["client"].startswith("127.0.0.1:")
-    assert "error" in failed and "error" not in drop
+    assert [line["outcome"] for line in (create, drop, failed, queued)] == ["applied", "applied", "failed", "queued"]
     assert logged(leader, "schema change") == []
 
 
@@ -147,16 +155,17 @@ def test_a_transaction_gets_its_index_at_commit(node: Node) -> None:
             baton = node.post("/v2/pipeline", {"baton": baton, "requests": [{"type": "execute", "stmt": {"sql": sql}}]}).json["baton"]
     token = node.post("/db/request?tx", ["BEGIN", "DROP TABLE t"]).json["tx"]
     index = node.post(f"/db/request?tx={token}&raft_index", ["COMMIT"]).json["raft_index"]
-    commits = logged(node, "commit")
-    assert [line["transaction"] for line in commits] == [line["transaction"] for line in logged(node, "schema change")[1:]]
-    assert commits[0]["raft_index"] < commits[1]["raft_index"] == index and token[:16] not in node.log()
+    ends = logged(node, "transaction")
+    assert [(line["transaction"], "pending") for line in ends] == [(line["transaction"], line["outcome"]) for line in logged(node, "schema change")]
+    assert [(line["sql"], line["outcome"]) for line in ends] == [("ROLLBACK", "rolled back"), ("COMMIT", "applied"), ("COMMIT", "applied")]
+    assert "raft_index" not in ends[0] and ends[1]["raft_index"] < ends[2]["raft_index"] == index and token[:16] not in node.log()
 
 
 @pytest.mark.exhaustive
 def test_a_flood_is_limited_and_counted(node: Node, clock: Clock) -> None:
     node.start(*JSON_LOG).execute(*["DROP TABLE IF EXISTS t"] * 3000)
     lines = len(logged(node, "schema change"))
-    assert 1000 <= lines < 1100 and len(node.get("/metrics/samples").json["events"]) == 200
+    assert 1020 <= lines < 1120 and len(node.get("/metrics/samples").json["events"]) == 120
     clock.advance(2)
     node.execute("CREATE TABLE t(a)")
     assert sum(line.get("suppressed", 0) for line in logged(node, "schema change")) == 3000 - lines
