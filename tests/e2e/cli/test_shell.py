@@ -687,7 +687,7 @@ def test_help_lists_the_commands_in_columns(fake):
         lines[7] == ".consistency [none|weak|linearizable|strong]  Show or set read consistency level"
     )
     assert lines == sorted(lines)
-    assert len(lines) == 52
+    assert len(lines) == 54
 
 
 def test_table_commands_use_query(fake):
