@@ -102,15 +102,15 @@ def test_a_name_in_the_file_of_the_receiving_node_or_the_leader_is_refused(three
 def test_a_change_behind_a_long_write_says_that_nothing_changed(cluster, directory, clock):
     node = join(cluster, directory, env=clock.env())
     ana = add(node, "ana", "query")
-    node.write("CREATE TABLE t(x)")
+    index = node.post("/db/execute?raft_index", ["CREATE TABLE t(x)"]).json["raft_index"]
     with ThreadPoolExecutor() as pool:
         pool.submit(node.post, "/db/execute?timeout=1h&db_timeout=1h", ["INSERT INTO t SELECT count(*) FROM generate_series(1, 1e15)"])
-        wait_until(lambda: "generate_series" in node.get("/db/activity").text, "the write")
+        wait_until(lambda: node.get("/status").json["store"]["raft"]["commit_index"] > index, "the committed write")
         clock.advance(3)
         removal = pool.submit(node.ask, "DELETE", "/users/ana")
-        clock.advance_until(removal.done, "the timeout")
+        clock.advance_until(removal.done, "the timeout", step=2)
         assert removal.result().status == 503 and "nothing was changed" in removal.result().text
-        assert status(node, ana) == 200
+        wait_status([node], ana, 200)  # the clock may have jumped past the node's last comparison of users
         node.kill()
 
 
