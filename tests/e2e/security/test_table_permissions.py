@@ -169,8 +169,9 @@ def test_only_objects_of_main_have_the_rights_of_the_schema(app):
 
 def test_a_stored_name_of_a_table_valued_function_never_reaches_a_later_table(app):
     c = Connection(app)
-    for name in "generate_series", "json_each":
+    for name in "generate_series", "json_each", "pragma_table_list":
         assert f"query:{name}" in c.error(f"CREATE VIEW app_v AS SELECT * FROM {name}")
+    c.run("CREATE VIEW app_p AS SELECT * FROM pragma_table_list()")
     assert c.run("CREATE VIEW app_v AS SELECT * FROM generate_series(1, 1)", "SELECT * FROM app_v") == [[1]]
     app.node.execute("CREATE TABLE generate_series(value)", f"INSERT INTO generate_series VALUES('{CANARY}')")
     assert "error" in app.result("SELECT * FROM app_v")

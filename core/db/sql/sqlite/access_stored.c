@@ -24,8 +24,7 @@ static bool access_stored_source(Parse *parse, const char *name, bool is_call)
 {
     if (access_is_table_function(parse->db, name)) {
         if (!access_ask(parse, ACCESS_TABLE_FUNCTION, name, NULL)) return false;
-        if ((is_call || plain_sqlite3_strnicmp(name, "pragma_", 7) == 0) &&
-            !sqlite3HashFind(&parse->db->aDb[0].pSchema->tblHash, name))
+        if (is_call && !sqlite3HashFind(&parse->db->aDb[0].pSchema->tblHash, name))
             return true;
     }
     return access_name(parse, ACCESS_QUERY, name);
