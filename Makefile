@@ -18,18 +18,19 @@ say       = $(if $(V),,@echo '$(1) $(2)';)
 PARALLEL  = $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc))
 
 # --- compiler -------------------------------------------------------------------------------
-CC       ?= cc
+# The code is C23, for GCC 16. Debian 12 and 13 have no GCC with #embed, so clang takes the place of a `cc` that lacks it.
+has_c23   = $(shell echo __STDC_EMBED_FOUND__ | $(1) -std=c23 -E -P -x c - 2>/dev/null | grep -x 1)
+ifeq ($(origin CC)$(call has_c23,$(CC)),default)
+CC       := $(notdir $(firstword $(shell command -v clang-22 clang-19) cc))
+COMPILER_PACKAGE := 'clang-22|clang-19'
+endif
 STRIP    ?= $(shell $(CC) -print-prog-name=strip)
 WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
             -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
 # What Debian builds its packages with.  Some of it depends on the processor.
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
-# C23, which the compilers of Debian 12 know by its draft name.
-STANDARD  := $(or $(call takes,-std=c23),-std=c2x)
-# Level 3 needs GCC 12.
-FORTIFY   := $(if $(call takes,-O2 -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -include features.h),3,2)
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
-             $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=$(FORTIFY))
+             $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
 OPT_release := -O2 $(HARDENING)
 # Not every toolchain defaults to a build ID, by which debuggers find symbols, or to RUNPATH, which yields to LD_LIBRARY_PATH.
 LINK_release := -Wl,-z,relro -Wl,-z,now -Wl,--build-id -Wl,--enable-new-dtags
@@ -45,7 +46,7 @@ OPT_cross   := $(OPT_release)
 LINK_cross  := $(LINK_release)
 # See deploy/build/sqlite.mk.
 SQLITE_LIB = $(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a
-FLAGS    := $(STANDARD) -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
+FLAGS    := -std=c23 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp -Ibuild/sqlite $(EXTRA_FLAGS)
 REQUIRED_PC := libprotobuf-c libevent libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
 LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))
@@ -57,7 +58,7 @@ PKG_LIBS   = $(shell pkg-config --libs $(1) 2>/dev/null)
 NODE_LIBS  = $(call PKG_LIBS,$(LLHTTP_PC) libprotobuf-c libevent libnghttp2 jansson libssl libcrypto zlib libzstd libpcre2-8) -lcrypt -lm
 CLI_LIBS   = $(call PKG_LIBS,libcurl jansson libedit zlib $(LLHTTP_PC)) -lm
 # The packages of [architecture#dependencies] by their Debian names; `make deps` installs what is missing.
-PACKAGES := build-essential pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
+PACKAGES := build-essential $(COMPILER_PACKAGE) pkg-config libsqlite3-dev libprotobuf-c-dev protobuf-c-compiler libevent-dev \
             libnghttp2-dev 'libllhttp-dev|node-llhttp' libcurl4-openssl-dev libjansson-dev libssl-dev libcrypt-dev zlib1g-dev libedit-dev \
             libarchive-dev libpcre2-dev libzstd-dev
 
@@ -126,20 +127,15 @@ $(GEN)/llhttp/%.c: $(dir $(LLHTTP_C))%.c
 $(GEN)/llhttp/llhttp.h: $(LLHTTP_H)
 	@mkdir -p $(GEN)/llhttp
 	@cp $< $@
-GENERATED := $(PROTO_GEN) $(PROTO_GEN:.c=.h) $(LLHTTP_GEN) $(GEN)/version.h $(GEN)/console_files.h
+GENERATED := $(PROTO_GEN) $(PROTO_GEN:.c=.h) $(LLHTTP_GEN) $(GEN)/version.h
 include gateway/grpc/build.mk
 $(GEN)/version.h: Makefile FORCE
 	@mkdir -p $(GEN)
 	@text=$$(printf '#define RQ_VERSION "%s"\n#define RQ_COMMIT "%s"' "$(VERSION)" "$(COMMIT)"); \
 	    echo "$$text" | cmp -s - $@ || echo "$$text" > $@
 FORCE:
-# The files of the console, each as an array of bytes.
-$(GEN)/console_files.h: $(wildcard gateway/console/*)
-	@mkdir -p $(GEN)
-	@for f in $^; do \
-	    echo "static const unsigned char console_$$(basename $$f | tr . _)[] = {"; \
-	    od -An -v -tx1 $$f | sed 's/ \([0-9a-f][0-9a-f]\)/0x\1,/g'; echo '};'; \
-	done > $@.new && mv $@.new $@
+# ccache's direct mode does not notice when a file of #embed changes.
+%/gateway/rqlite/console.o: export CCACHE_NODIRECT := 1
 
 # Strict: a chunk that does not end where its size says is an error (request smuggling).
 $(LLHTTP_OBJ): FLAGS += -DLLHTTP_STRICT_MODE=1

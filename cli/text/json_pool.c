@@ -3,6 +3,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -37,9 +38,7 @@ static void *json_pool_alloc(size_t size)
     void **header;
 
     if (size > SMALL_BYTES) {
-        if (__builtin_add_overflow(size, sizeof *header, &size) ||
-            !(header = malloc(size)))
-            return NULL;
+        if (ckd_add(&size, size, sizeof *header) || !(header = malloc(size))) return NULL;
         *header = NULL;
         return header + 1;
     }

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: MIT */
 #include <event2/buffer.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "clients/c/internal.h"
@@ -429,8 +430,8 @@ uint64_t call_deadline(const struct rqlite *db, int64_t timeout_ms)
     int64_t ms = timeout_ms ? timeout_ms : db->timeout_ms;
     uint64_t ns;
 
-    if (ms < 0 || __builtin_mul_overflow((uint64_t)ms, 1000000, &ns) ||
-        __builtin_add_overflow(ns, client_now_ns(), &ns))
+    if (ms < 0 || ckd_mul(&ns, (uint64_t)ms, 1000000) ||
+        ckd_add(&ns, ns, client_now_ns()))
         return UINT64_MAX;
     return ns;
 }

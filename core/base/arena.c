@@ -3,6 +3,7 @@
 
 #include <stdalign.h>
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -115,7 +116,7 @@ void *arena_calloc(struct arena *a, size_t n, size_t size)
     size_t total;
     void *p;
 
-    if (__builtin_mul_overflow(n, size, &total)) return arena_fail(a);
+    if (ckd_mul(&total, n, size)) return arena_fail(a);
     p = arena_alloc(a, total);
     if (p) memset(p, 0, total);
     return p;

@@ -2,6 +2,7 @@
 #include "core/base/buf.h"
 
 #include <stdarg.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,7 +36,7 @@ static void buf_grow(struct buf *b, size_t n)
     size_t need, cap;
     uint8_t *data;
 
-    if (__builtin_add_overflow(b->len, n, &need) || (b->limit > 0 && need > b->limit)) {
+    if (ckd_add(&need, b->len, n) || (b->limit > 0 && need > b->limit)) {
         b->error = ERR_TOO_BIG;
         return;
     }

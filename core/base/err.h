@@ -12,7 +12,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define MUST_USE          __attribute__((warn_unused_result))
+#define MUST_USE          [[nodiscard]]
 #define PRINTF_LIKE(f, a) __attribute__((format(printf, f, a)))
 
 enum err {
@@ -76,6 +76,6 @@ const char *err_name(enum err code);
 /* Ends the process with file, line and expression; stays on in release builds.  For what
  * must hold whatever the world sends us, never for input. */
 #define CHECK(x) ((x) ? (void)0 : check_failed(#x, __FILE__, __LINE__))
-_Noreturn void check_failed(const char *expr, const char *file, int line);
+[[noreturn]] void check_failed(const char *expr, const char *file, int line);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/base/pb.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "core/base/wire.h"
@@ -113,7 +114,7 @@ struct blob *pb_pack(const ProtobufCMessage *message, size_t spare)
     size_t len = protobuf_c_message_get_packed_size(message), cap;
     struct blob *b;
 
-    if (__builtin_add_overflow(len, spare, &cap)) return NULL;
+    if (ckd_add(&cap, len, spare)) return NULL;
     b = blob_new(cap);
     if (!b) return NULL;
     b->len = (uint32_t)protobuf_c_message_pack(message, b->data);

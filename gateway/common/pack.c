@@ -9,6 +9,7 @@
  */
 #include "gateway/common/pack.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 #include "core/base/wire.h"
@@ -68,7 +69,7 @@ struct blob *pack_execute(const Rqlite__ExecuteRequest *m, size_t spare)
     const size_t rest_size = protobuf_c_message_get_packed_size(&rest.base);
 
     size += rest_size;
-    if (__builtin_add_overflow(size, spare, &cap)) return NULL;
+    if (ckd_add(&cap, size, spare)) return NULL;
     b = blob_new(cap);
     if (!b) return NULL;
     uint8_t *end = pack_statements(b->data, m->statements, m->n_statements);

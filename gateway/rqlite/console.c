@@ -7,7 +7,54 @@
 #include "core/base/crc32c.h"
 #include "gateway/rqlite/api.h"
 
-#include "console_files.h"
+static const unsigned char console_activity_js[] = {
+#embed "../console/activity.js"
+};
+static const unsigned char console_applications_js[] = {
+#embed "../console/applications.js"
+};
+static const unsigned char console_backup_js[] = {
+#embed "../console/backup.js"
+};
+static const unsigned char console_charts_js[] = {
+#embed "../console/charts.js"
+};
+static const unsigned char console_console_css[] = {
+#embed "../console/console.css"
+};
+static const unsigned char console_console_js[] = {
+#embed "../console/console.js"
+};
+static const unsigned char console_editor_js[] = {
+#embed "../console/editor.js"
+};
+static const unsigned char console_icon_svg[] = {
+#embed "../console/icon.svg"
+};
+static const unsigned char console_index_html[] = {
+#embed "../console/index.html"
+};
+static const unsigned char console_live_js[] = {
+#embed "../console/live.js"
+};
+static const unsigned char console_login_js[] = {
+#embed "../console/login.js"
+};
+static const unsigned char console_sql_js[] = {
+#embed "../console/sql.js"
+};
+static const unsigned char console_status_js[] = {
+#embed "../console/status.js"
+};
+static const unsigned char console_theme_js[] = {
+#embed "../console/theme.js"
+};
+static const unsigned char console_transaction_js[] = {
+#embed "../console/transaction.js"
+};
+static const unsigned char console_users_js[] = {
+#embed "../console/users.js"
+};
 
 struct file {
     const char *path, *type;

@@ -5,7 +5,7 @@ build/asan/core/base/crc32c.o build/tsan/core/base/crc32c.o: WARN += -O2
 # TSan treats every clone() as a fork, and resets its own state in the child. This child shares the parent's memory.
 build/tsan-pic/clients/run/pages/hook/identity.o: FLAGS += -Dclone=__clone
 # The unit tests of the database layer get an instrumented SQLite. Its object replaces the library's, which is linked later.
-build/asan/sqlite/sqlite3.o: SQLITE_CC = $(CC) $(OPT_asan) -Og -g1 -fno-omit-frame-pointer -pthread $(SQLITE_FLAGS)
+build/asan/sqlite/sqlite3.o: SQLITE_CC = $(CC) -std=gnu23 $(OPT_asan) -Og -g1 -fno-omit-frame-pointer -pthread $(SQLITE_FLAGS)
 $(filter build/asan/tests/unit/db/%,$(UNIT_BIN)): build/asan/sqlite/sqlite3.o
 asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests

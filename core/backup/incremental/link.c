@@ -8,6 +8,7 @@
 #include "core/backup/incremental/link.h"
 
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <time.h>
@@ -55,8 +56,7 @@ static uint64_t link_number(const char **p, unsigned base, unsigned digits, char
 
     if (*p == NULL) return 0;
     for (; (digits == 0 || n < digits) && (digit = memchr(all, **p, base)); n++, ++*p)
-        if (__builtin_mul_overflow(v, (uint64_t)base, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(digit - all), &v)) {
+        if (ckd_mul(&v, v, (uint64_t)base) || ckd_add(&v, v, (uint64_t)(digit - all))) {
             *p = NULL;
             return 0;
         }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT */
 #include "core/db/tail/v7.h"
 
+#include <stdckdint.h>
+
 struct sum {
     int64_t rows, integer;
     double real;
@@ -22,7 +24,7 @@ static void v7_accumulate(sqlite3_context *ctx, sqlite3_value *value, int sign)
         s->state = SUM_REAL;
     else if (sign < 0)
         s->integer = (int64_t)((uint64_t)s->integer - (uint64_t)n);
-    else if (__builtin_add_overflow(s->integer, n, &s->integer))
+    else if (ckd_add(&s->integer, s->integer, n))
         s->state = SUM_OVERFLOW;
 }
 

@@ -3,6 +3,7 @@
 
 #include <event2/buffer.h>
 #include <event2/event_struct.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -1051,7 +1052,7 @@ static enum err client_set_deadline(struct net_request *r)
     uint64_t now = clock_mono_ns(clock_real());
 
     if (r->meta.timeout_ns == 0) return ERR_OK;
-    if (__builtin_add_overflow(now, r->meta.timeout_ns, &r->deadline_ns)) {
+    if (ckd_add(&r->deadline_ns, now, r->meta.timeout_ns)) {
         r->deadline_ns = UINT64_MAX;
         return ERR_OK;
     }

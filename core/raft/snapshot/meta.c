@@ -12,6 +12,7 @@
  *       crc32c of all above 4
  */
 #include <inttypes.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -66,8 +67,7 @@ static const char *meta_number(const char *p, uint64_t *out)
 
     if (*p < '0' || *p > '9' || (*p == '0' && p[1] >= '0' && p[1] <= '9')) return NULL;
     for (; *p >= '0' && *p <= '9'; p++)
-        if (__builtin_mul_overflow(v, (uint64_t)10, &v) ||
-            __builtin_add_overflow(v, (uint64_t)(*p - '0'), &v))
+        if (ckd_mul(&v, v, (uint64_t)10) || ckd_add(&v, v, (uint64_t)(*p - '0')))
             return NULL;
     *out = v;
     return p;
