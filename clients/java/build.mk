@@ -20,7 +20,7 @@ test-jdbc: jdbc-server ## lint and test the JDBC driver (T=ClassIT, RQLITED=PATH
 	@$(JDBC_SERVER) $(MAVEN) -Dmaven.compiler.failOnWarning $(if $(T),-Dit.test='$(T)') spotless:check verify
 
 bench-jdbc: jdbc-server ## compare the JDBC driver with PostgreSQL and pgjdbc (ARGS=--help, OPTIONS=concurrent=true)
-	@bash deploy/build/install-packages python3 postgresql
+	@bash deploy/build/install-packages python3
 	@$(MAVEN) -q -DskipTests package org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies -DincludeArtifactIds=postgresql -Dmdep.stripVersion
 	@$(JDBC_SERVER) python3 -B tests/bench/jdbc.py $(ARGS)
 

@@ -20,7 +20,7 @@ HOT_ROWS = Operation("Read, then update one of 10 rows", [
     Step("SELECT n FROM counters WHERE id = :branch" + HINT, "i"), Step("UPDATE counters SET n = n + 1 WHERE id = :branch")])
 COUNTERS = ["CREATE TABLE counters(id INTEGER PRIMARY KEY, n BIGINT)", "INSERT INTO counters SELECT id, 0 FROM branches"]
 # django_locks.py has its own statements. This one gives it the range of keys.
-DJANGO = Operation("Django's `select_for_update()` on one of 1,000 rows", [Step(":customer")], True)
+DJANGO = Operation("Django's `select_for_update()` on one of 1,000 rows", [Step(":customer")], 1)
 #: By language and title: the options of the URL, and further arguments of the program.
 MODES = {
     "Go": {OURS: [""], f"`{CONCURRENT}`": [f"?{CONCURRENT}"], "`locking=true`": ["?locking=true"]},

@@ -25,7 +25,7 @@ from typing import IO
 
 import steady_client
 from compare import postgres
-from compare.results import layout, number
+from compare.results import layout, number, ratio_cell
 from compare.run import interleave, series, verify
 from nodes import RQLITED, Node, kill_nodes
 
@@ -165,9 +165,9 @@ def measure(system: System, rows: int, seed: int, opts: argparse.Namespace) -> N
 def table(systems: list[System]) -> str:
     def ratio(system: System, name: str) -> str:
         peers = [each for each in systems if each.name == POSTGRES and each.nodes == system.nodes and each is not system]
-        return "".join(number(median(ours[name] / theirs[name] for ours, theirs in zip(system.rounds, peer.rounds, strict=True))) for peer in peers)
+        return ratio_cell([ours[name] / theirs[name] for peer in peers for ours, theirs in zip(system.rounds, peer.rounds, strict=True)])
 
-    return layout(["Nodes", "System", *(f"{name} (ms)" for name in QUANTILES), f"p99, × {POSTGRES}", f"p99.9, × {POSTGRES}"], [
+    return layout(["Nodes", "System", *(f"{name} (ms)" for name in QUANTILES), "p99: ratio (range)", "p99.9: ratio (range)"], [
         [str(system.nodes), system.name, *(number(median(each[name] for each in system.rounds)) for name in QUANTILES),
          ratio(system, "p99"), ratio(system, "p99.9")] for system in systems])
 

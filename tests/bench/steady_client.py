@@ -53,7 +53,7 @@ class Http:
 
 
 class Postgres:
-    """https://www.postgresql.org/docs/15/protocol-message-formats.html"""
+    """https://www.postgresql.org/docs/18/protocol-message-formats.html"""
     READY = b"Z\0\0\0\5I"
 
     def __init__(self, env: dict[str, str]) -> None:

@@ -1,4 +1,4 @@
-// The Go application that ../compare/application.py measures. Usage: application DRIVER DSN CONNECTIONS.
+// The Go application that ../compare/application.py measures. Usage: application DRIVER DSN [deferred] CONNECTIONS.
 // It reads jobs from standard input and prints a report for each, as lines of JSON.
 package main
 
@@ -73,11 +73,16 @@ func (s *step) run(db session, values map[string]int64) error {
 	return rows.Err()
 }
 
-func (j *job) attempt(db pool, values map[string]int64) error {
+func (j *job) attempt(db pool, values map[string]int64, r *report) error {
 	if len(j.Steps) == 1 {
 		return j.Steps[0].run(db, values)
 	}
+	repeated := false // rqlited.Transact retries by itself
 	return db.transact(func(tx session) (err error) {
+		if repeated {
+			r.Failed++
+		}
+		repeated = true
 		for i := 0; i < len(j.Steps) && err == nil; i++ {
 			err = j.Steps[i].run(tx, values)
 		}
@@ -92,9 +97,9 @@ func (j *job) client(db pool, start time.Time) (r report) {
 			values[name] = 1 + random.Int63n(limit)
 		}
 		before := time.Now()
-		err := j.attempt(db, values)
+		err := j.attempt(db, values, &r)
 		for ; !j.Tolerate && errors.Is(err, rqlited.ErrConflict); r.Failed++ {
-			err = j.attempt(db, values)
+			err = j.attempt(db, values, &r)
 		}
 		if err != nil && j.Tolerate {
 			r.Failed++
@@ -128,9 +133,9 @@ func (j *job) run(db pool) report {
 }
 
 func main() {
-	connections, err := strconv.Atoi(os.Args[3])
+	connections, err := strconv.Atoi(os.Args[len(os.Args)-1])
 	check(err)
-	db := open(os.Args[1], os.Args[2], connections)
+	db := open(os.Args[1], os.Args[2], connections, os.Args[3] == "deferred")
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var j job
 		check(input.Decode(&j))

@@ -1,9 +1,10 @@
-"""One client of the Python application that ../compare/application.py measures. Usage: main.py DRIVER DSN.
+"""One client of the Python application that ../compare/application.py measures. Usage: main.py DRIVER DSN [deferred].
 
 It reads jobs from standard input and prints a report for each, as main.go does.
 """
 import json
 import sys
+from collections.abc import Callable
 from random import random
 from time import perf_counter
 from typing import Any
@@ -11,40 +12,62 @@ from typing import Any
 import psycopg
 import rqlited
 
+Transaction = Callable[[Any, Any, Callable[[], None]], object]
 
-def attempt(db: Any, cursor: Any, steps: list[dict[str, Any]], values: dict[str, int]) -> bool:
-    try:
+
+def plain(db: Any, _cursor: Any, work: Callable[[], None]) -> None:
+    while True:
+        try:
+            work()
+            db.commit()
+            return
+        except rqlited.TransactionConflict:
+            db.rollback()
+
+
+def transact(db: Any, _cursor: Any, work: Callable[[], None]) -> None:
+    db.transact(lambda _: work())
+
+
+def pipeline(db: Any, cursor: Any, work: Callable[[], None]) -> None:
+    """The same round trips as transact(). psycopg's own BEGIN would wait for its response."""
+    with db.pipeline():
+        cursor.execute("BEGIN")
+        work()
+        cursor.execute("COMMIT")
+
+
+def run(db: Any, cursor: Any, transaction: Transaction, job: dict[str, Any]) -> dict[str, Any]:
+    def work() -> None:
+        nonlocal attempts
+        attempts += 1
         for step in steps:
             cursor.execute(step["sql"], [values[name] for name in step["args"]])
             if step["columns"] and len(cursor.fetchall()) != step["rows"]:
                 sys.exit(f"{step['sql']} did not return {step['rows']} rows")
-        if len(steps) > 1:
-            db.commit()
-    except rqlited.TransactionConflict:
-        db.rollback()
-        return False
-    return True
 
-
-def run(db: Any, cursor: Any, job: dict[str, Any]) -> dict[str, Any]:
-    db.autocommit = len(job["steps"]) == 1
-    latencies, failed, start = [], 0, perf_counter()
+    steps = job["steps"]
+    db.autocommit = len(steps) == 1 or transaction is pipeline
+    latencies, attempts, start = [], 0, perf_counter()
     while True:
         values = {name: 1 + int(random() * limit) for name, limit in job["ranges"].items()}
         before = perf_counter()
-        while not attempt(db, cursor, job["steps"], values):
-            failed += 1
+        if len(steps) == 1:
+            work()
+        else:
+            transaction(db, cursor, work)
         after = perf_counter()
         latencies.append(int((after - before) * 1e6))
         if after - start >= job["seconds"]:
-            return {"latencies_us": latencies, "failed": failed, "seconds": after - start}
+            return {"latencies_us": latencies, "failed": attempts - len(latencies), "seconds": after - start}
 
 
-def main(driver: str, dsn: str) -> None:
+def main(driver: str, dsn: str, deferred: str = "") -> None:
     db: Any = psycopg.connect(dsn, prepare_threshold=0) if driver == "psycopg" else rqlited.connect(dsn)
     cursor = db.cursor(binary=True) if driver == "psycopg" else db.cursor()
+    transaction = plain if not deferred else pipeline if driver == "psycopg" else transact
     for line in sys.stdin:
-        print(json.dumps(run(db, cursor, json.loads(line))), flush=True)
+        print(json.dumps(run(db, cursor, transaction, json.loads(line))), flush=True)
 
 
 if __name__ == "__main__":

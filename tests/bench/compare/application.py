@@ -20,6 +20,8 @@ from .run import output
 
 SOURCE, BUILD = Path(ROOT, "tests/bench/application"), Path(ROOT, "build/bench-application")
 MANY_CLIENTS = {"Go": 16, "Python": 8}
+#: With these arguments, a program uses the driver's retry function, or a pipeline for PostgreSQL.
+DEFERRED = ["deferred"]
 PARAMETER = re.compile(r":(\w+)")
 
 
@@ -53,12 +55,12 @@ def describe(pgx: str) -> dict[str, str]:
         "Python": f"{output('python3', '-V').split()[1]}; psycopg {psycopg_version} with its C extension, "
                   "prepared statements and binary results. Clients are processes",
         "Application": "200,000 accounts, 10 branches and 100 other tables. Transactions are serializable in rqlited, where the "
-                       "application retries conflicts, and `READ COMMITTED` in PostgreSQL. Statements are not pipelined",
+                       "application retries conflicts, and `READ COMMITTED` in PostgreSQL",
     }
 
 
-def dsn(*nodes: Node) -> str:
-    return "rqlited://" + ",".join(f"127.0.0.1:{node.http}" for node in nodes)
+def dsn(*nodes: Node, login: str = "") -> str:
+    return "rqlited://" + f"{login}@" * bool(login) + ",".join(f"127.0.0.1:{node.http}" for node in nodes)
 
 
 class Application:

@@ -20,7 +20,7 @@ class Step:
 class Operation:
     title: str
     steps: list[Step]  # several form a transaction
-    writes: bool = False  # adds one row to the history
+    writes: int = 0  # the rows that it adds to the history
 
 
 ACCOUNT = Step("SELECT id, branch, balance, name FROM accounts WHERE id = :account", "iiit")
@@ -29,18 +29,19 @@ OPERATIONS = {
     "point": Operation("Point read", [ACCOUNT]),
     "page": Operation("Page of 100 rows", [
         Step("SELECT id, branch, balance, name FROM accounts WHERE id >= :first ORDER BY id LIMIT 100", "iiit", 100)]),
-    "insert": Operation("`INSERT … RETURNING`", [Step("INSERT INTO history(account, delta) VALUES(:account, 0) RETURNING id", "i")], True),
+    "insert": Operation("`INSERT … RETURNING`", [Step("INSERT INTO history(account, delta) VALUES(:account, 0) RETURNING id", "i")], 1),
     "reads": Operation("Transaction of three reads", [
         ACCOUNT, Step("SELECT balance FROM tellers WHERE id = :teller", "i"),
         Step("SELECT balance FROM branches WHERE id = :branch", "i")]),
     "save": Operation("Read, insert and update", [
-        ACCOUNT, Step("INSERT INTO history(account, delta) VALUES(:account, :delta)"), DEPOSIT], True),
+        ACCOUNT, Step("INSERT INTO history(account, delta) VALUES(:account, :delta)"), DEPOSIT], 1),
     "tpcb": Operation("TPC-B", [
         DEPOSIT, Step("SELECT balance FROM accounts WHERE id = :account", "i"),
         Step("UPDATE tellers SET balance = balance + :delta WHERE id = :teller"),
         Step("UPDATE branches SET balance = balance + :delta WHERE id = :branch"),
-        Step("INSERT INTO history(account, teller, branch, delta) VALUES(:account, :teller, :branch, :delta)")], True),
+        Step("INSERT INTO history(account, teller, branch, delta) VALUES(:account, :teller, :branch, :delta)")], 1),
 }
+BATCH = Operation("Batch of 100 inserts", [Step("INSERT INTO history(account, teller, delta) VALUES(:account, :teller, 0)")] * 100, 100)
 
 
 def schema(generated_id: str = "INTEGER", other_tables: int = 100) -> list[str]:

@@ -27,6 +27,7 @@ HERE = Path(__file__).parent
 APPLICATIONS = {
     **{f"app-{language.lower()}-{size}": partial(drivers.beside_postgres, language=language, size=size)
        for size in (1, 3) for language in application.MANY_CLIENTS},
+    "app-distant": partial(drivers.beside_postgres, language="Go", size=1, round_trip_ms=30),
     "app-crowd": drivers.crowd, "app-follower": drivers.follower_first, "app-stream": drivers.large_result,
     "app-freeze": drivers.frozen_leader,
 }
@@ -118,9 +119,10 @@ def describe(run: Run, only: str) -> dict[str, str]:
         "System": f"{platform.freedesktop_os_release()['PRETTY_NAME']}, Linux {platform.release().split('-')[0]}",
         "Disk": f"{filesystem}, {number(rewrite_sync_rate(run.directory, 0.5))} synced 4 KiB writes per second",
         **{system: version(binary) for system, binary in run.binaries.items()},
-        POSTGRES: output(postgres.program("postgres"), "--version").split()[2],
+        POSTGRES: output(postgres.program("postgres"), "--version").split()[2] + ", without data checksums, and with "
+                  + ", ".join(f"`{name}={value}`" for name, value in postgres.SETTINGS.items()),
         SQLITE: output("sqlite3", "--version").split()[0] + ", on a file, with `secure_delete` off",
-        "Settings": "defaults, over loopback TCP, so rqlited's database is in memory. "
+        "Settings": "otherwise the defaults, over loopback TCP, so rqlited's database is in memory. "
                     "Before acknowledging a write, rqlited syncs its Raft log and PostgreSQL its WAL",
         **(application.describe(run.pgx) if applications else {}),
     }

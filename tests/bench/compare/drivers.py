@@ -7,14 +7,14 @@ from pathlib import Path
 import big
 from nodes import Node
 
-from . import bank, postgres
-from .application import MANY_CLIENTS, Application, dsn
+from . import bank, postgres, relay
+from .application import DEFERRED, MANY_CLIENTS, Application, dsn
 from .bank import OPERATIONS, Operation, Step
-from .results import CONCURRENT, OURS, POSTGRES, RATE, Row
+from .results import CONCURRENT, OURS, PIPELINE, POSTGRES, RATE, TRANSACT, Row
 from .run import Run, interleave, series
 
 WARM_UP_S = 0.3
-OPTIONS = {OURS: "", CONCURRENT: "?concurrent=true"}
+DISJOINT = Operation("Two reads and an insert", [bank.ACCOUNT, bank.ACCOUNT, Step("INSERT INTO history(account, delta) VALUES(:account, 0)")], 1)
 
 
 def start(run: Run, scratch: str, size: int, other_tables: int = 100) -> list[Node]:
@@ -26,49 +26,60 @@ def start(run: Run, scratch: str, size: int, other_tables: int = 100) -> list[No
     return [leader, *followers]
 
 
-def beside_postgres(run: Run, language: str, size: int) -> None:
+def systems_for(operation: Operation, clients: int) -> list[str]:
+    """Only transactions that write can defer, and only several clients contend for the write lease."""
+    transaction = len(operation.steps) > 1
+    return [OURS, POSTGRES, *[CONCURRENT] * (transaction and clients > 1), *[TRANSACT, PIPELINE] * (transaction and operation.writes > 0)]
+
+
+def beside_postgres(run: Run, language: str, size: int, round_trip_ms: int = 0) -> None:
+    """At a distance, only many clients run TPC-B, and for longer, because each transaction takes a noticeable part of a slice."""
     many = MANY_CLIENTS[language]
-    group = f"{language}, " + ("one node" if size == 1 else "three nodes")
-    driver = "psycopg" if language == "Python" else "pgxpool" if run.pgx == "native" else "pgx"
+    group = f"{language}, " + (f"{round_trip_ms} ms away" if round_trip_ms else "one node" if size == 1 else "three nodes")
+    names, counts, seconds = (["tpcb"], [many], 3 * run.slice) if round_trip_ms else (run.operations, [1, many], run.slice)
+    native = "psycopg" if language == "Python" else "pgxpool"
     with run.scratch() as scratch, postgres.running(run.directory, standbys=size - 1) as server, ExitStack() as stack:
         for sql in ";".join(bank.schema("SERIAL")), "VACUUM ANALYZE", "CHECKPOINT":
             server.value(sql)
         nodes = start(run, scratch, size)
-        programs = {system: stack.enter_context(Application(language, dsn(*nodes) + options, many)) for system, options in OPTIONS.items()}
-        programs[POSTGRES] = stack.enter_context(Application(language, server.dsn, many, driver))
+        ours = "rqlited://" + ",".join(f"127.0.0.1:{stack.enter_context(relay.delayed(node.http, round_trip_ms))}" for node in nodes)
+        port = server.env["PGPORT"]
+        theirs = server.dsn.replace(f":{port}/", f":{stack.enter_context(relay.delayed(int(port), round_trip_ms))}/")
+        programs = {system: stack.enter_context(Application(language, address, many, driver, arguments)) for system, address, driver, arguments in (
+            (OURS, ours, "rqlited", []), (CONCURRENT, ours + "?concurrent=true", "rqlited", []), (TRANSACT, ours, "rqlited", DEFERRED),
+            (POSTGRES, theirs, "pgx" if language == "Go" and run.pgx == "stdlib" else native, []), (PIPELINE, theirs, native, DEFERRED))}
+        peers = POSTGRES, PIPELINE
 
         def cpu(system: str) -> float:
-            return server.cpu() if system == POSTGRES else sum(node.cpu() for node in nodes)
+            return server.cpu() if system in peers else sum(node.cpu() for node in nodes)
 
-        for operation in (OPERATIONS[name] for name in run.operations):
-            systems = [system for system in programs if system != CONCURRENT or len(operation.steps) > 1]
-            for system in systems:
+        for operation in (OPERATIONS[name] for name in names):
+            for system in systems_for(operation, many):
                 programs[system].run(operation, many, min(WARM_UP_S, run.slice))
-            for clients in 1, many:
+            for clients in counts:
                 row = run.add(Row(f"{operation.title}, {clients} client{'s' * (clients > 1)}", RATE, POSTGRES, group))
-                for system in interleave(systems, run.rounds):
-                    programs[system].run(operation, clients, 0)  # pools check connections that were idle
+                for system in interleave(systems_for(operation, clients), run.rounds):
+                    programs[system].run(OPERATIONS["point"] if round_trip_ms else operation, clients, 0)  # pools check idle connections
                     before = cpu(system)
-                    sample = programs[system].run(operation, clients, run.slice)
+                    sample = programs[system].run(operation, clients, seconds)
                     row.record(system, **sample, server_cpu_us=(cpu(system) - before) * 1e6 / sample["requests"])
-                    if operation.writes and system != POSTGRES:
+                    if operation.writes and system not in peers:
                         nodes[0].settle()
-        bank.audit(POSTGRES, server.value, programs[POSTGRES].writes)
-        bank.audit(OURS, nodes[0].value, sum(programs[system].writes for system in OPTIONS))
+        bank.audit(POSTGRES, server.value, sum(programs[system].writes for system in peers))
+        bank.audit(OURS, nodes[0].value, sum(program.writes for system, program in programs.items() if system not in peers))
 
 
 def crowd(run: Run) -> None:
     """These transactions cannot conflict, so every failure is the server's."""
     title = "Go, 1,000 tables, 500 clients in transactions: "
     rate, failures = run.add(Row(title + "rate relative to 16 clients", "×")), run.add(Row(title + "failures", "%"))
-    operation = Operation(title, [bank.ACCOUNT, bank.ACCOUNT, Step("INSERT INTO history(account, delta) VALUES(:account, 0)")], True)
     with run.scratch() as scratch:
         node, = start(run, scratch, 1, other_tables=1000)
         with Application("Go", dsn(node), 500) as program:
             before = reset_peak(node)
-            program.run(operation, 500, 0, tolerate=True)
+            program.run(DISJOINT, 500, 0, tolerate=True)
             for _ in range(run.long_rounds):
-                few, many = (program.run(operation, clients, 4 * run.slice, tolerate=True) for clients in (16, 500))
+                few, many = (program.run(DISJOINT, clients, 4 * run.slice, tolerate=True) for clients in (16, 500))
                 rate.record(OURS, many["value"] / few["value"])
                 failures.record(OURS, 100 * many["failed"] / (many["failed"] + many["requests"]))
             run.add(Row(title + "extra server memory", "MiB")).record(OURS, big.peak_mb(node) - before)

@@ -1,9 +1,10 @@
-"""A private PostgreSQL server with default settings, and pgbench."""
+"""A private PostgreSQL server, tuned for speed but durable, and pgbench."""
 import math
 import os
 import pwd
 import re
 import secrets
+import shutil
 import signal
 import subprocess
 import sys
@@ -11,6 +12,7 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -20,11 +22,25 @@ from .results import Sample, percentile
 from .run import children_cpu, output
 
 TOO_SHORT = "pgbench completed too few requests to measure; increase --seconds"
+PACKAGE = "postgresql=18"
+# Every benchmark's data fits the buffers, no checkpoint falls into a measurement, and WAL segments are reused.
+SETTINGS = {"shared_buffers": "2GB", "min_wal_size": "2GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "jit": "off",
+            "random_page_cost": 1.1}
+
+
+@cache
+def installation() -> tempfile.TemporaryDirectory[str]:
+    """Lasts until this process exits. The server may run as another user, who cannot enter the caller's cache of tools."""
+    if not shutil.which("micromamba"):
+        sys.exit(f"this benchmark needs micromamba, to fetch {PACKAGE} from conda-forge")
+    directory = tempfile.TemporaryDirectory(prefix="rqlited-postgres-", dir="/var/tmp")
+    os.chmod(directory.name, 0o711)
+    output("micromamba", "create", "-y", "-q", "-p", Path(directory.name, "env"), "--override-channels", "-c", "conda-forge", PACKAGE)
+    return directory
 
 
 def program(name: str) -> Path:
-    newest = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3]))
-    return newest.with_name(name)
+    return Path(installation().name, "env/bin", name)
 
 
 def steady_rate(report: str, requests: int, warm_up: int, seconds: int) -> float:
@@ -128,7 +144,8 @@ def running(parent: Path, standbys: int = 0, setup: Sequence[str] = (), wrapper:
             for path in password, name:
                 os.chown(path, user.pw_uid, user.pw_gid)
         # SCRAM would spend the warm-up on logins.
-        output(program("initdb"), "-U", "postgres", "--auth=md5", "--pwfile", password, **options)
+        output(program("initdb"), "-U", "postgres", "--auth=md5", "--pwfile", password, "--no-data-checksums",
+               *(f"--set={setting}={value}" for setting, value in SETTINGS.items()), **options)
         if setup:  # runs without the wrapper
             output(program("postgres"), "--single", "-c", "exit_on_error=on", "postgres", input="\n".join(setup) + "\n", **options)
         server.postmasters.append(stack.enter_context(postmaster(Path(server.env["PGDATA"]), server.env["PGPORT"], options, wrapper)))

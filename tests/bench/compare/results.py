@@ -4,8 +4,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from statistics import geometric_mean, median
 
-SYSTEMS = "rqlited", "concurrent=true", "`-on-disk`", "no change capture", "baseline", "PostgreSQL", "sqlite3", "rqlite"
-OURS, CONCURRENT, ON_DISK, NO_CAPTURE, BASELINE, POSTGRES, SQLITE, RQLITE = SYSTEMS
+SYSTEMS = ("rqlited", "concurrent=true", "`Transact`", "`-on-disk`", "no change capture", "baseline", "PostgreSQL", "PostgreSQL, pipelined",
+           "sqlite3", "rqlite")
+OURS, CONCURRENT, TRANSACT, ON_DISK, NO_CAPTURE, BASELINE, POSTGRES, PIPELINE, SQLITE, RQLITE = SYSTEMS
 RATE, INSTRUCTIONS = "requests/s", "instructions"
 
 Sample = dict[str, float]
@@ -35,9 +36,9 @@ class Row:
     def values(self, system: str, key: str = "value") -> list[float]:
         return [sample[key] for sample in self.samples.get(system, [])]
 
-    def ratios(self, system: str = OURS) -> list[float]:
+    def ratios(self, system: str = OURS, reference: str = "") -> list[float]:
         """The system's value divided by the reference's value of the same round."""
-        pairs = zip(self.values(system), self.values(self.reference), strict=False)
+        pairs = zip(self.values(system), self.values(reference or self.reference), strict=False)
         return [ours / theirs if theirs else math.inf if ours else 1 for ours, theirs in pairs]
 
 
@@ -108,44 +109,60 @@ def mean_ratio(rows: list[Row], mode: str) -> float:
 
 
 def application_table(rows: list[Row]) -> str:
-    modes = OURS, CONCURRENT
-    lines = [[row.title, *(rate_cell(row, system) for system in (*modes, POSTGRES)),
+    modes = [mode for mode in (OURS, CONCURRENT, TRANSACT) if any(mode in row.samples for row in rows)]
+    systems = [*modes, POSTGRES, PIPELINE]
+    lines = [[row.title, *(rate_cell(row, system) for system in systems),
               *(ratio_cell(row.ratios(mode)) for mode in modes), cpu_cell(row)] for row in rows]
-    means = (mean_ratio(rows, mode) for mode in modes)
-    lines.append(["**Geometric mean**", "", "", "", *(f"**{mean:.2f} ×**" for mean in means), ""])
-    return layout(["Workload", OURS, f"`{CONCURRENT}`", POSTGRES, "Ratio", f"Ratio, `{CONCURRENT}`", "Server CPU (µs)"], lines)
+    lines.append(["**Geometric mean**", *[""] * len(systems), *(f"**{mean_ratio(rows, mode):.2f} ×**" for mode in modes), ""])
+    return layout(["Workload", *systems, *(f"Ratio, {mode}" for mode in modes), "Server CPU (µs)"], lines)
+
+
+def compared_cell(row: Row, system: str) -> str:
+    return f"{number(median(row.values(system)))} ({median(row.ratios(system)):.2f}×)" if system in row.samples else ""
+
+
+def median_cell(row: Row, system: str) -> str:
+    return number(median(row.values(system))) if system in row.samples else ""
 
 
 def application_summary(groups: dict[str, list[Row]]) -> str:
-    """One column for each group. Single rows are too noisy for a second decimal."""
-    def line(title: str, rows: Iterable[Row], mode: str) -> list[str]:
-        return [title, *(f"{number(median(row.values(mode)))} ({median(row.ratios(mode)):.1f}×)" for row in rows)]
+    """The operations that cannot defer, with one column for each group."""
+    columns = {group: {row.title if row.clients == "1 client" else f"{row.operation}, many clients": compared_cell(row, OURS)
+                       for row in rows if TRANSACT not in row.samples} for group, rows in groups.items()}
+    titles = dict.fromkeys(title for cells in columns.values() for title in cells)
+    return layout(["Workload", *columns], [[title, *(cells.get(title, "") for cells in columns.values())] for title in titles])
 
-    lines = []
-    for rows in zip(*groups.values(), strict=False):
-        alone = rows[0].clients == "1 client"
-        lines.append(line(rows[0].title if alone else "… many clients", rows, OURS))
-        if not alone and CONCURRENT in rows[0].samples:
-            lines.append(line(f"… many, `{CONCURRENT}`", rows, CONCURRENT))
-    for title, mode in ("**Geometric mean**", OURS), (f"… with `{CONCURRENT}`", CONCURRENT):
-        lines.append([title, *(f"**{mean_ratio(rows, mode):.2f}×**" for rows in groups.values())])
-    return layout(["Workload", *groups], lines)
+
+def transaction_summary(rows: list[Row]) -> str:
+    return layout(["Workload", "Setup", "`BEGIN`", f"`{CONCURRENT}`", TRANSACT, POSTGRES, PIPELINE, f"{TRANSACT} × pipelined"], [
+        [row.title, row.group, *(compared_cell(row, mode) for mode in (OURS, CONCURRENT, TRANSACT)),
+         *(median_cell(row, peer) for peer in (POSTGRES, PIPELINE)), f"{median(row.ratios(TRANSACT, PIPELINE)):.2f}"] for row in rows])
+
+
+def cost_table(rows: list[Row]) -> str:
+    """Each row beside its own reference, which may also be the usual case of the same server."""
+    return layout(["Workload", OURS, ON_DISK, "Compared with", "Ratio (range)"], [
+        [f"{row.title} ({row.unit.removeprefix('CPU ')})", median_cell(row, OURS), median_cell(row, ON_DISK),
+         f"{row.reference}: {median_cell(row, row.reference)}" * (row.reference in row.samples), ratio_cell(row.ratios())] for row in rows])
 
 
 def median_table(rows: list[Row]) -> str:
     return layout(["Workload", *SYSTEMS], [
         [row.title if row.unit in (RATE, INSTRUCTIONS) else f"{row.title} ({row.unit})",
-         *(number(median(row.values(system))) if system in row.samples else "" for system in SYSTEMS)] for row in rows])
+         *(median_cell(row, system) for system in SYSTEMS)] for row in rows])
 
 
 def markdown(setup: dict[str, str], rows: list[Row]) -> str:
     """The sections of docs/reference/benchmarks.md, followed by the details that it omits."""
     groups = {row.group: [each for each in rows if each.group == row.group] for row in rows if row.group}
     others = [row for row in rows if not row.group]
+    costs, deferring = [row for row in others if row.unit.startswith("CPU")], [row for row in rows if row.group and TRANSACT in row.samples]
     sections = {"Load generators": [row for row in others if row.unit == RATE],
                 "Server instructions": [row for row in others if row.unit == INSTRUCTIONS],
-                "Large statements and failures": [row for row in others if row.unit not in (RATE, INSTRUCTIONS)]}
-    parts = ["## Applications", application_summary(groups)] if groups else []
+                "Other operations": [row for row in others if row.unit not in (RATE, INSTRUCTIONS) and row not in costs]}
+    parts = ["## Applications", application_summary(groups)] if len(deferring) + len(others) < len(rows) else []
+    parts += ["## Transactions", transaction_summary(deferring)] if deferring else []
+    parts += ["## CPU time", cost_table(costs)] if costs else []
     parts += [f"## {title}\n\n{median_table(section)}" for title, section in sections.items() if section]
     parts += ["## Method", "\n".join(f"- {name}: {text}" for name, text in setup.items()), "## Details",
               "Each ratio is the median of the per-round ratios, followed by the lowest and the highest. "

@@ -38,8 +38,7 @@ BASELINE_MODES = "", "concurrent=true"
 OUR_MODES = *BASELINE_MODES, "locking=true&merge_inserts=true"  # pgjdbc merges inserts too
 REFERENCE = "PostgreSQL, `READ COMMITTED`"
 # Sequential scans and promoted predicate locks cause false conflicts at SERIALIZABLE.
-POSTGRES_SETTINGS = {"shared_buffers": "1GB", "max_wal_size": "8GB", "checkpoint_timeout": "1h", "jit": "off", "random_page_cost": 1.1,
-                     "enable_seqscan": "off", "max_pred_locks_per_transaction": 4096, "max_pred_locks_per_page": 256,
+POSTGRES_SETTINGS = {"enable_seqscan": "off", "max_pred_locks_per_transaction": 4096, "max_pred_locks_per_page": 256,
                      "log_min_messages": "fatal"}
 COUNTED = {"transactions": ("TPC-C transaction", 200), "batches": ("Batch of 100 inserts", 30)}
 

@@ -9,7 +9,8 @@ import pytest
 sys.path.append(str(Path(__file__).parents[2] / "bench"))
 import stalls  # noqa: E402
 from compare import command, postgres, rates, results  # noqa: E402
-from compare.results import BASELINE, CONCURRENT, OURS, POSTGRES, RATE, Row, application_table, growth, percentile, table  # noqa: E402
+from compare.results import (  # noqa: E402
+    BASELINE, CONCURRENT, OURS, PIPELINE, POSTGRES, RATE, TRANSACT, Row, application_table, growth, percentile, table)
 from compare.run import interleave  # noqa: E402
 
 
@@ -75,14 +76,25 @@ def test_the_means_of_both_modes_cover_every_application_row():
 
 def test_the_summary_aligns_applications_with_different_numbers_of_clients():
     go, python = measured(RATE, [44], [100], POSTGRES), measured(RATE, [60], [100], POSTGRES)
-    go.title, python.title = "TPC-B, 16 clients", "TPC-B, 8 clients"
-    for row in go, python:
-        row.record(CONCURRENT, 120)
-    header, _, default, concurrent, mean, _ = cells(results.application_summary({"Go": [go], "Python": [python]}))
+    go.title, python.title = "Point read, 16 clients", "Point read, 8 clients"
+    header, _, line = cells(results.application_summary({"Go": [go], "Python": [python], "Distant": []}))
     assert header[1:] == ["Go", "Python"]
-    assert default == ["… many clients", "44 (0.4×)", "60 (0.6×)"]
-    assert concurrent[1:] == ["120 (1.2×)"] * 2
-    assert mean[1:] == ["**0.44×**", "**0.60×**"]
+    assert line == ["Point read, many clients", "44 (0.44×)", "60 (0.60×)"]
+
+
+def test_deferred_writes_are_compared_with_postgresql_with_and_without_a_pipeline():
+    row = measured(RATE, [50], [100], POSTGRES)
+    row.group = "Go"
+    for system, rate in (CONCURRENT, 100), (TRANSACT, 300), (PIPELINE, 200):
+        row.record(system, rate, failed=0, requests=1, server_cpu_us=1)
+    report = results.markdown({}, [row])
+    assert "| work | Go | 50 (0.50×) | 100 (1.00×) | 300 (3.00×) | 100 | 200 | 1.50 |" in report
+    assert "## Applications" not in report
+
+
+def test_a_cost_stands_beside_its_own_reference():
+    *_, line = cells(results.cost_table([measured("CPU ms", [3, 4, 8], [2, 2, 2], "no pause")]))
+    assert line == ["work (ms)", "4", "no pause: 2", "2.00 × (1.50–4.00)"]
 
 
 @pytest.mark.parametrize("mode, only, compares", [
