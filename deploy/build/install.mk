@@ -24,7 +24,7 @@ endif
 	done
 
 DEB_OUT ?= build/deb
-WITH_PGO := $(if $(filter deb,$(MAKECMDGOALS)),$(filter-out 0,$(or $(PGO),$(PGO_SUPPORTED))))
+WITH_PGO := $(if $(filter deb,$(MAKECMDGOALS)),$(filter-out 0,$(or $(PGO),1)))
 deb: all $(if $(WITH_PGO),pgo) ## build Debian packages in build/deb (DEB_VERSION, DEB_MAINTAINER; PGO=0 skips `make pgo`)
 	@rm -rf $(DEB_OUT)/installed
 	@$(MAKE) -s --no-print-directory -o all install PREFIX=/usr DESTDIR=$(DEB_OUT)/installed

@@ -2,9 +2,12 @@
 
 The compiler optimizes for the branches taken here, so the workload covers each protocol, one node and three, both kinds of
 storage, and failing statements. Code that it does not reach is optimized as usual.
+
+The image is built with Debian's Python, which is too old for our driver. So Connection sends the drivers' requests with grpcio.
 """
 import json
 import random
+import secrets
 import signal
 import socket
 import subprocess
@@ -17,10 +20,12 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
+from sqlite3 import SQLITE_CONSTRAINT_PRIMARYKEY
 from typing import Any
 from urllib.parse import quote
 
-import rqlited
+import database_pb2 as pb
+import grpc
 
 PRODUCTS, ROUNDS, CLIENTS, TIMEOUT_S = 2000, 400, 4, 120
 SCHEMA = f"""
@@ -90,33 +95,61 @@ def node(binary: str, *flags: str) -> Iterator[tuple[str, str]]:
             sys.exit(f"{binary} exited with status {process.returncode}:\n{Path(log.name).read_text()}")
 
 
-def sell(db: Any, product: int, begin: str) -> None:
-    with suppress(rqlited.TransactionConflict):
-        db.execute(begin)
-        db.execute("UPDATE product SET stock = stock - ? WHERE id = ?", (2, product))
-        db.execute(PRODUCT, (product,)).fetchall()
-        db.execute(SALE, (product, 2))
-        db.execute("COMMIT" if product % 20 else "ROLLBACK")
-    if db.in_transaction:
-        db.execute("ROLLBACK")
+def value(of: int | str) -> Any:
+    return pb.Value(text=of) if isinstance(of, str) else pb.Value(integer=of)
 
 
-def use_driver(db: Any, product: int) -> None:
+def sql(text: str, *parameters: int | str, **named: int | str) -> Any:
+    return pb.Statement(sql=text, parameters=map(value, parameters), named_parameters={name: value(of) for name, of in named.items()})
+
+
+class Connection:
+    def __init__(self, channel: grpc.Channel) -> None:
+        self.call = channel.unary_stream("/rqlite.v1.Database/Run", pb.RunRequest.SerializeToString, pb.Response.FromString)
+        self.id, self.serial, self.state = secrets.token_urlsafe(16), 0, b""
+
+    def run(self, *statements: Any, sqlite_code: int = 0, **fields: bool) -> None:
+        """Raise unless the last statement ends with `sqlite_code`."""
+        self.serial += 1
+        message = pb.RunRequest(statements=statements, connection_id=self.id, serial=self.serial, state=self.state, packed=True, **fields)
+        for response in self.call(message, timeout=TIMEOUT_S):
+            self.state = response.connection.state or self.state
+            if response.results:
+                error = response.results[-1].error
+        if error.sqlite_code != sqlite_code:
+            raise OSError(f"{statements[-1].sql}: {error}")
+
+    def in_transaction(self, *statements: Any, **fields: Any) -> None:
+        self.run(*statements, heartbeat=True, never_replays=True, **fields)
+
+
+def sell(db: Connection, product: int, begin: str) -> None:
+    update = sql("UPDATE product SET stock = stock - ? WHERE id = ?", 2, product)
+    try:
+        db.in_transaction(sql(begin), update)
+        db.in_transaction(sql(PRODUCT, product))
+        db.in_transaction(sql(SALE, product, 2))
+        db.in_transaction(sql("COMMIT" if product % 20 else "ROLLBACK"))
+    except grpc.RpcError as error:
+        if error.code() != grpc.StatusCode.ABORTED:
+            raise
+        db.run(sql(PRODUCT, product), detach=True)
+
+
+def use_grpc(db: Connection, product: int) -> None:
     for offset in range(4):
-        db.execute(PRODUCT, (product + offset,)).fetchall()
-    db.execute(SALE + " RETURNING id", (product, 1)).fetchall()
-    db.execute(VISIT, {"page": f"/product/{product}"})
+        db.run(sql(PRODUCT, product + offset))
+    db.run(sql(SALE + " RETURNING id", product, 1))
+    db.run(sql(VISIT, page=f"/product/{product}"))
     sell(db, product, ("BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT")[product % 3])
-    db.execute("BEGIN")
-    db.execute(PAGE, (product,)).fetchall()
-    db.execute(REPORT.format(product)).fetchall()
-    db.execute("COMMIT")
+    db.in_transaction(sql("BEGIN"), sql(PAGE, product))
+    db.in_transaction(sql(REPORT.format(product)))
+    db.run(sql("ROLLBACK"))
     if product % 10 == 0:
-        db.executemany(SALE, [(product, amount) for amount in range(30)])
-        db.executescript(f"SAVEPOINT s; DELETE FROM sale WHERE product = {product}; RELEASE s")
-        db.execute("SELECT rowid FROM search WHERE search MATCH ? LIMIT 20", ("café",)).fetchall()
-        with suppress(rqlited.IntegrityError):
-            db.execute("INSERT INTO product(id, name) VALUES(?, 'duplicate')", (product,))
+        db.run(*(sql(SALE, product, amount) for amount in range(30)), atomic=True)
+        db.in_transaction(sql(f"SAVEPOINT s; DELETE FROM sale WHERE product = {product}; RELEASE s"))
+        db.run(sql("SELECT rowid FROM search WHERE search MATCH ? LIMIT 20", "café"))
+        db.run(sql("INSERT INTO product(id, name) VALUES(?, 'duplicate')", product), sqlite_code=SQLITE_CONSTRAINT_PRIMARYKEY)
 
 
 def use_json(http: HTTPConnection, product: int) -> None:
@@ -134,9 +167,10 @@ def use_json(http: HTTPConnection, product: int) -> None:
 
 def client(rounds: int, address: str, seed: int) -> None:
     products = random.Random(seed).sample(range(1, PRODUCTS), rounds)
-    with closing(rqlited.connect(address, autocommit=True)) as db:
+    with grpc.insecure_channel(address, [("grpc.enable_http_proxy", 0)]) as channel:
+        db = Connection(channel)
         for product in products:
-            use_driver(db, product)
+            use_grpc(db, product)
     with closing(HTTPConnection(address, timeout=TIMEOUT_S)) as http:
         for product in products:
             use_json(http, product)

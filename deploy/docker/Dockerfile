@@ -36,8 +36,6 @@ RUN [ "$PYPI_EXTENSIONS" = 0 ] || bash deploy/docker/get-extensions /extensions
 
 COPY LICENSE ./
 COPY cli cli
-# The driver with which the profile-guided build is trained.
-COPY clients/python/rqlited clients/python/rqlited
 COPY clients/run clients/run
 COPY core core
 COPY gateway gateway

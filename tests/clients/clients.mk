@@ -14,7 +14,7 @@ DIR_PROGRAMS      := build/clients/pocketbase $(if $(RUN_FULL),build/clients/git
 test-clients: ## install dependencies, build, test the drivers and third-party clients (T=name)
 	@bash deploy/build/install-packages $(PACKAGES) $(PACKAGES_CLIENTS)
 	@$(MAKE) --no-print-directory -j$$(nproc) all build/clients/installed build/clients/bin/grpcurl go-cache $(RUN_TEST_SOURCES) $(PAGES_PROGRAMS) $(DIR_PROGRAMS) $(DJANGO_LATEST) \
-	    $(PYTHON_LIBRARIES) build/pgo-driver/installed
+	    $(PYTHON_LIBRARIES) build/pgo-stubs/database_pb2.py
 	@PATH="$(CLIENTS_ENV)/bin:$$PATH" PYTHON="$(CLIENTS_ENV)/bin/python" SUITE=clients REQUIRE_TOOLS=1 \
 	    VARIANT=$(VARIANT) T="$(T)" bash tests/lib/run-e2e $(abspath $(CLIENT_TESTS))
 

@@ -99,7 +99,7 @@ def test_programs_of_the_previous_release_keep_their_results_and_rows(first_brea
 def without_additions(old, new):
     """The new JSON as the release had it: without error_v2, and with the release's counters where it has none."""
     if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
-        return list(map(without_additions, old, new))
+        return list(map(without_additions, old, new, strict=True))
     if not isinstance(old, dict) or not isinstance(new, dict):
         return new
     counters = {} if COUNTERS & new.keys() else {key: old[key] for key in old if key in COUNTERS}

@@ -12,7 +12,7 @@ from conftest import BIN, PATIENCE, ROOT, wait_until
 @pytest.fixture
 def trainer(tmp_path):
     process = subprocess.Popen(["/usr/bin/python3", "-B", "deploy/build/train.py", f"{BIN}/rqlited"], cwd=ROOT, start_new_session=True,
-                               env={**os.environ, "PYTHONPATH": "build/pgo-driver", "TMPDIR": str(tmp_path)})
+                               env={**os.environ, "PYTHONPATH": "build/pgo-stubs", "TMPDIR": str(tmp_path)})
     yield process
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGKILL)

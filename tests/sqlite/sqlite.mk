@@ -5,9 +5,9 @@ SUITE_EXTENSIONS := $(patsubst %,$(SUITE)/%.so,filler regexp series)
 
 test-sqlite: deps-test ## compare a node with unmodified SQLite on SQLite's regression suite (T=pattern of file names)
 	@bash deploy/build/install-packages tcl-dev xz-utils unzip
-	@$(MAKE) --no-print-directory $(PARALLEL) $(BIN)/rqlited build/python-driver/installed $(SUITE)/recordings/stamp \
+	@$(MAKE) --no-print-directory $(PARALLEL) $(BIN)/rqlited build/clients/installed $(SUITE)/recordings/stamp \
 	    $(SUITE)/unmodified.so $(SUITE_EXTENSIONS)
-	@PYTHONPATH=tests/e2e:clients/python:build/python-driver /usr/bin/python3 tests/sqlite/suite.py --only '$(value T)' $(ARGS)
+	@PYTHONPATH=tests/e2e build/clients/bin/python tests/sqlite/suite.py --only '$(value T)' $(ARGS)
 
 $(SUITE)/source/configure: build/frozen/3.53.4/sqlite/sqlite3.c
 	@bash tests/sqlite/unpack $(@D) $(<D)/sqlite.pin $(word 2,$(SQLITE_SRC))

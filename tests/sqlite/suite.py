@@ -96,7 +96,7 @@ def cause_of(mode, difference, intended):
     fields = mode, difference.database.partition(":")[0], difference.kind
     text = f"{difference.sql} WANT {difference.want} GOT {difference.got}"
     for cause, rules in intended:
-        if any(all(map(re.fullmatch, rule, fields)) and re.search(rule[3], text, re.I) for rule in rules):
+        if any(all(map(re.fullmatch, rule, fields, strict=False)) and re.search(rule[3], text, re.I) for rule in rules):
             return cause
 
 

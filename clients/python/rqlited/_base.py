@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """What the blocking and asyncio interfaces share."""
-from __future__ import annotations
-
 import sqlite3
 import weakref
 from collections import deque
@@ -16,9 +14,9 @@ from ._remote import Remote
 from ._reply import Reader, Reply, check
 from ._session import Session
 from ._spool import can_spool
-from ._transport import T, Transport, backoff
+from ._transport import Transport, backoff
 
-RowFactory = Callable[[Any, Any], Any]
+type RowFactory = Callable[[Any, Any], Any]
 
 # The code of coroutine functions that have read the result of a deferred write. They would run twice in every call.
 _reads_results: weakref.WeakSet[object] = weakref.WeakSet()
@@ -128,7 +126,7 @@ class BaseConnection:
             for transport in (self._transport, *self._subscriptions):
                 await transport.close()
 
-    async def _transact_once(self, work: Callable[[], Awaitable[T]], begin: str, deferral: Deferral | None = None) -> T:
+    async def _transact_once[T](self, work: Callable[[], Awaitable[T]], begin: str, deferral: Deferral | None = None) -> T:
         async with self._transport:
             self._remote.interrupted = False
             await self._session.execute(_sql.scan(begin))
@@ -148,7 +146,7 @@ class BaseConnection:
             self._remote.deferral = None
             await self._rollback()
 
-    async def _transact_deferring(self, work: Callable[[], Awaitable[T]], begin: str, code: object) -> T:
+    async def _transact_deferring[T](self, work: Callable[[], Awaitable[T]], begin: str, code: object) -> T:
         deferral = Deferral()
         try:
             return await self._transact_once(work, begin, deferral)
@@ -159,7 +157,7 @@ class BaseConnection:
             _reads_results.add(code)
         return await self._transact_once(work, begin)
 
-    async def _transact(self, work: Callable[[], Awaitable[T]], attempts: int, function: object) -> T:
+    async def _transact[T](self, work: Callable[[], Awaitable[T]], attempts: int, function: object) -> T:
         """`work` calls the program's `function`."""
         code = _code_of(function)
         again = self._options.waiting_begin()
@@ -309,7 +307,7 @@ class BaseCursor:
                 check(result)
             rows = _values.unpack(result.packed_rows, len(self.description or ()), self.connection.text_factory)
             if self._converters and any(self._converters):
-                rows = [tuple(map(_values.convert, self._converters, row)) for row in rows]
+                rows = [tuple(map(_values.convert, self._converters, row, strict=True)) for row in rows]
             self._rows.extend(rows)
         return None
 

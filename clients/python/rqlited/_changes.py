@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The change stream, resumed on another node without gaps or duplicates."""
-from __future__ import annotations
-
 import sqlite3
 from collections import deque
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The writes that one attempt of transact() holds back until the transaction's next request."""
-from __future__ import annotations
-
 import sqlite3
 from collections import deque
 from typing import Any

@@ -3,8 +3,6 @@
 
 Building message objects for them is slower. Encoded fields merge by concatenation.
 """
-from __future__ import annotations
-
 import sqlite3
 import struct
 from collections.abc import Sequence

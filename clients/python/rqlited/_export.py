@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """backup() and iterdump()."""
-from __future__ import annotations
-
 import os
 import sqlite3
 import tempfile

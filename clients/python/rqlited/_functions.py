@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Application functions. The server reports the calls that a statement needs, and runs it again with their results."""
-from __future__ import annotations
-
 import secrets
 import sqlite3
 import time

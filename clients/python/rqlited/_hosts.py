@@ -3,15 +3,13 @@
 
 Each address of a listed name is a host of its own.
 """
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from time import monotonic
 from typing import Any, NamedTuple
 
-Resolver = Callable[[str], Awaitable[Any]]
+type Resolver = Callable[[str], Awaitable[Any]]
 
 _AVOID_SECONDS = 30
 # How long the search for the leader remembers a lookup. One that fails may be slow.

@@ -5,8 +5,6 @@ Every request names the newest recovered cluster, and a node of the cluster from
 A contested cluster, which was recovered while the former one had a quorum, is refused when a connection opens.
 Its ID shows that, or else a node of the former cluster does, so the other hosts are contacted before a move.
 """
-from __future__ import annotations
-
 from time import monotonic
 
 HEADER = "rqlite-cluster"  # "ID-RECOVERIES"

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The first listed host, for the option local_reads. The connections of a process share what they learn of its health."""
-from __future__ import annotations
-
 import sqlite3
 import threading
 import time

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The response stream of one call."""
-from __future__ import annotations
-
 import math
 import sqlite3
 from collections import deque

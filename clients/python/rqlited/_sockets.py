@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """A blocking socket and an asyncio socket. Failures raise OSError."""
-from __future__ import annotations
-
 import _socket
 import asyncio
 import os

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Holds the rows of a large result, so that the program can take any time to read them."""
-from __future__ import annotations
-
 import sqlite3
 import tempfile
 from collections import deque

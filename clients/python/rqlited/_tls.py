@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """TLS contexts. Loading certificates is slow, so connections share a context until one of its files changes."""
-from __future__ import annotations
-
 import os
 import sqlite3
 import ssl

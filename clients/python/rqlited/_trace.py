@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Statements as a trace callback receives them: with literals in place of parameters."""
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress
@@ -10,7 +8,7 @@ from typing import Any
 from . import _sql, _values
 from . import database_pb2 as pb
 
-Callback = Callable[[str], object]
+type Callback = Callable[[str], object]
 
 
 def _literal(value: Any) -> str:

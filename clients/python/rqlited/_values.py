@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Conversion between Python values and protocol messages."""
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -16,8 +14,8 @@ from . import _encode, errors
 from . import database_pb2 as pb
 from ._sql import Statement
 
-Parameters = Sequence[Any] | Mapping[str, Any]
-Converter = Callable[[bytes], Any]
+type Parameters = Sequence[Any] | Mapping[str, Any]
+type Converter = Callable[[bytes], Any]
 
 # The lists of PackedRows, by kind. 0 is NULL.
 _LISTS = {1: "integers", 2: "reals", 3: "texts", 4: "blobs", 5: "raw_texts"}

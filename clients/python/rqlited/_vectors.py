@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """Vector columns and their indexes, for SQLAlchemy."""
-from __future__ import annotations
-
 import json
 import re
 import struct

@@ -1,35 +1,31 @@
 # SPDX-License-Identifier: MIT
 """The asyncio interface: the methods of rqlited.dbapi as coroutines, in the style of aiosqlite."""
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Generator, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any, Self
 
 from . import _export, _options
 from ._base import BaseConnection, BaseCursor
 from ._changes import BaseChangeStream, Change
-from ._transport import T, Transport
+from ._transport import Transport
 from ._values import Parameters
 from .dbapi import _PlainView
-
-R = TypeVar("R", bound="_Resource")
 
 
 class _Resource(ABC):
     @abstractmethod
     async def close(self) -> None: ...
 
-    async def __aenter__(self: R) -> R:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
 
-class _Opening(Coroutine[Any, Any, R]):
+class _Opening[R: _Resource](Coroutine[Any, Any, R]):
     """A coroutine that also works directly in `async with`."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, R]) -> None:
@@ -115,7 +111,7 @@ class Connection(BaseConnection, _Resource):
         for line in lines:
             yield line
 
-    async def transact(self, work: Callable[[Connection], Awaitable[T]], attempts: int = 10) -> T:
+    async def transact[T](self, work: Callable[[Connection], Awaitable[T]], attempts: int = 10) -> T:
         """Await work(connection) in a transaction and commit, retrying after a conflict.
 
         Writes are deferred as in the blocking interface. If work reads the rowcount or lastrowid of one that
@@ -170,7 +166,7 @@ class Cursor(BaseCursor, _Resource):
     async def close(self) -> None:
         self._close()
 
-    def __aiter__(self) -> Cursor:
+    def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Any:
@@ -185,7 +181,7 @@ class ChangeStream(BaseChangeStream, _Resource):
     async def close(self) -> None:
         await self._transport.close()
 
-    def __aiter__(self) -> ChangeStream:
+    def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> Change:

@@ -1,16 +1,14 @@
 # SPDX-License-Identifier: MIT
 """The blocking interface (PEP 249)."""
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
-from typing import Any
+from typing import Any, Self
 
 from . import _export, _options
 from ._base import BaseConnection, BaseCursor
 from ._changes import BaseChangeStream, Change
 from ._deferral import Deferral
-from ._transport import BlockingTransport, T, run_blocking
+from ._transport import BlockingTransport, run_blocking
 from ._values import Parameters
 
 
@@ -106,7 +104,7 @@ class Connection(BaseConnection):
         self._transport.check_open()
         return _PlainView.dump(self, self._run, options)
 
-    def transact(self, work: Callable[[Connection], T], attempts: int = 10) -> T:
+    def transact[T](self, work: Callable[[Connection], T], attempts: int = 10) -> T:
         """Run work(connection) in a transaction and commit. After a conflict, run it again under the write lease, or with row locks.
 
         Without row locks, the first attempt sends a write with the next query, the commit, or a use of its
@@ -126,7 +124,7 @@ class Connection(BaseConnection):
         run_blocking(stream._receive())
         return stream
 
-    def __enter__(self) -> Connection:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, error_type: object, *_: object) -> None:
@@ -181,7 +179,7 @@ class Cursor(BaseCursor):
     def close(self) -> None:
         self._close()
 
-    def __iter__(self) -> Cursor:
+    def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Any:
@@ -189,7 +187,7 @@ class Cursor(BaseCursor):
             return self._pop() if self.row_factory else self._rows.popleft()
         return next(iter(self.fetchmany(1)))
 
-    def __enter__(self) -> Cursor:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -202,7 +200,7 @@ class ChangeStream(BaseChangeStream):
     def close(self) -> None:
         run_blocking(self._transport.close())
 
-    def __iter__(self) -> ChangeStream:
+    def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Change:
@@ -211,7 +209,7 @@ class ChangeStream(BaseChangeStream):
             raise StopIteration
         return change
 
-    def __enter__(self) -> ChangeStream:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

@@ -1,7 +1,5 @@
 # SPDX-License-Identifier: MIT
 """The SQLAlchemy dialect rqlited://, for create_engine() and create_async_engine()."""
-from __future__ import annotations
-
 import re
 from collections.abc import Coroutine
 from typing import Any

@@ -55,14 +55,10 @@ def contents(deb):
 
 
 @pytest.mark.exhaustive
-def test_a_compiler_without_gccs_profiles_packs_the_ordinary_server(tmp_path):
-    compiler = tmp_path / "cc"
-    compiler.write_text('#!/bin/sh\ncase "$*" in *-fprofile-partial-training*) exit "$REJECTS";; esac\n')
-    compiler.chmod(0o755)
-    for rejects in 0, 1:
-        plan = check("make", "-C", ROOT, "-n", "-o", "all", "-o", "pgo", "deb", "MAKE=true", "CC=%s" % compiler,
-                     env={**os.environ, "REJECTS": str(rejects)})
-        assert ("build/pgo/bin/rqlited" in plan) == (not rejects)
+def test_the_packages_have_the_profile_guided_server_unless_pgo_is_0():
+    for words in [], ["PGO=0"]:
+        plan = check("make", "-C", ROOT, "-n", "-o", "all", "-o", "pgo", "deb", "MAKE=true", *words)
+        assert ("build/pgo/bin/rqlited" in plan) == (not words)
 
 
 # --- what they hold -------------------------------------------------------------------------------

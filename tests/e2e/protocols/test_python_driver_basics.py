@@ -1,7 +1,7 @@
 """The Python driver, with the two small packages that it needs. tests/clients/test_python_*.py covers it in depth."""
 import os
+import shutil
 import subprocess
-import sys
 
 import pytest
 from conftest import PATIENCE, ROOT
@@ -23,13 +23,19 @@ db.close()
 """
 
 
+def unavailable(reason):
+    (pytest.fail if os.environ.get("REQUIRE_TOOLS") else pytest.skip)(reason)
+
+
 def test_the_python_driver_commits_and_rolls_back(node):
+    if not shutil.which("python3.15"):
+        unavailable("the Python driver requires Python 3.15, and python3.15 is not in PATH")
     packages = f"{ROOT}/build/python-driver"
     done = subprocess.run(["make", "-s", "-C", ROOT, "build/python-driver/installed"], env=os.environ | {"MAKEFLAGS": ""},
                           capture_output=True, text=True, check=False)
     if done.returncode:
-        (pytest.fail if os.environ.get("REQUIRE_TOOLS") else pytest.skip)(f"cannot install hpack and protobuf from PyPI: {done.stderr[-300:]}")
-    output = subprocess.check_output([sys.executable, "-c", PROGRAM, f"127.0.0.1:{node.start().http}"], text=True, timeout=PATIENCE,
+        unavailable(f"cannot install hpack and protobuf from PyPI: {done.stderr[-300:]}")
+    output = subprocess.check_output(["python3.15", "-c", PROGRAM, f"127.0.0.1:{node.start().http}"], text=True, timeout=PATIENCE,
                                      env=os.environ | {"PYTHONPATH": f"{ROOT}/clients/python:{packages}"})
     assert output == "[(1,), ('two',)]\n"
     assert node.query("SELECT v FROM t ORDER BY rowid") == [[1], ["two"]]

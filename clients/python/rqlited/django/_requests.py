@@ -3,8 +3,6 @@
 
 Django's signals report a request's method, but would not distinguish that transaction from the application's own.
 """
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import ContextDecorator

@@ -11,8 +11,6 @@ If a NAME cannot be identified, the first check is incomplete, and only an empty
 
 Django redirects only the aliases that the tests declare. The others keep their NAME, so they are read-only during tests.
 """
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

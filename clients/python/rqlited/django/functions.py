@@ -4,8 +4,6 @@
 An extension of the server may define a function of the same name, with other results. Such a name is shadowed: Django's
 function is registered under a prefix, which the compiler adds.
 """
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial
