@@ -20,13 +20,17 @@ PARALLEL  = $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc))
 # --- compiler -------------------------------------------------------------------------------
 # The code is C23, for GCC 16. Debian 12 and 13 have no GCC with #embed, so clang takes the place of a `cc` that lacks it.
 has_c23   = $(shell echo __STDC_EMBED_FOUND__ | $(1) -std=c23 -E -P -x c - 2>/dev/null | grep -x 1)
+CLANG    := clang-22
 ifeq ($(origin CC)$(call has_c23,$(CC)),default)
-CC       := $(notdir $(firstword $(shell command -v clang-22 clang-19) cc))
-COMPILER_PACKAGE := 'clang-22|clang-19'
+CC       := $(if $(shell command -v $(CLANG)),$(CLANG),cc)
+COMPILER_PACKAGE := $(CLANG)
 endif
+IS_CLANG := $(findstring clang,$(shell $(CC) --version 2>/dev/null))
 STRIP    ?= $(shell $(CC) -print-prog-name=strip)
 WARN     := -Wall -Wextra -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes \
             -Wpointer-arith -Wwrite-strings -Wundef -Wvla -Wformat=2 $(if $(filter-out pgo,$(VARIANT)),$(if $(CI),-Werror))
+# Unlike GCC, clang also warns of a nested initializer or a compound literal that leaves members zero.
+WARN     += $(if $(IS_CLANG),-Wno-missing-field-initializers)
 # What Debian builds its packages with.  Some of it depends on the processor.
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
@@ -38,7 +42,8 @@ OPT_asan    := -O1 -fsanitize=address,undefined -fno-sanitize-recover=all
 OPT_tsan    := -O1 -fsanitize=thread
 OPT_fuzz    := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined
 # See deploy/build/pgo.mk. Without partial training, code that the trainer misses would be optimized for size.
-PROFILE     := -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto=auto
+PROFILE     := $(if $(IS_CLANG),-fprofile-use=build/pgo/default.profdata -flto=thin,\
+                 -fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -flto=auto)
 OPT_pgo     := $(OPT_release) -fno-plt -ffp-contract=off $(PROFILE)
 LINK_pgo    := $(LINK_release)
 # See deploy/build/dist.mk.
@@ -63,7 +68,7 @@ PACKAGES := build-essential $(COMPILER_PACKAGE) pkg-config libsqlite3-dev libpro
             libarchive-dev libpcre2-dev libzstd-dev
 
 # Goals that run without the build dependencies.
-NO_BUILD  := run frozen build/frozen/% test jdbc install-jdbc test-jdbc bench-jdbc test-affected test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
+NO_BUILD  := run frozen build/frozen/% test jdbc install-jdbc test-jdbc bench-jdbc test-affected test-soak test-release deps-exhaustive test-dist test-dist-kernel test-exhaustive test-sanitizers test-released-clients lint deps deps-test deps-sanitizers deps-fuzz deps-ci deps-console deps-packaging deps-pgo test-pgo bench-pgo image asan tsan soak bench fuzz clean help format check-includes check-shape check-docs
 BUILDS    := $(filter-out $(NO_BUILD),$(or $(MAKECMDGOALS),all))
 include deploy/build/system.mk
 ifneq ($(BUILDS),)

@@ -1,12 +1,12 @@
 # Tests, checks and benchmarks. The top Makefile includes this file if it exists.
 
 PACKAGES_BROWSER := chromium chromium-headless-shell chromium-driver python3-selenium $(shell command -v node >/dev/null || echo nodejs)
-# Only small packages: no browser, no third-party server and no other compiler.
+# Only small packages: no browser, no third-party server and no second compiler.
 PACKAGES_TEST := $(PACKAGES) libcmocka-dev python3 python3-pip python3-pytest python3-yaml python3-jsonschema sqlite3 \
     nghttp2-client curl openssl age iproute2 mold tzdata
 PACKAGES_EXHAUSTIVE := $(PACKAGES_TEST) $(PACKAGES_BROWSER) python3-venv git zip sqlcipher dnsmasq-base valgrind
-PACKAGES_FUZZ := clang 'libclang-rt-14-dev|libclang-rt-19-dev|libclang-rt-dev'
-PACKAGES_LINT := libcmocka-dev clang-format clang-tidy shellcheck git python3-venv
+PACKAGES_FUZZ := $(CLANG) libclang-rt-22-dev
+PACKAGES_LINT := libcmocka-dev clang-format-22 clang-tidy-22 shellcheck git python3-venv
 
 test: deps-test ## install dependencies, build, run the quick tier (T=name filters by name)
 	@TIER=quick VARIANT=$(VARIANT) T="$(T)" UPDATE="$(UPDATE)" bash tests/lib/run-tests
@@ -39,7 +39,7 @@ deps-packaging: ## install dependencies of the image and package tests
 # All that `make test` takes from PyPI. Debian's protobuf is too old for the Python driver.
 build/python-driver/installed: clients/python/pyproject.toml
 	rm -rf $(@D)
-	/usr/bin/python3 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.2' 'protobuf>=7.35.1'
+	python3.15 -m pip install -q --disable-pip-version-check --no-compile --retries 1 --target $(@D) 'hpack>=4.2' 'protobuf>=7.35.1'
 	touch $@
 
 $(BUILD)/tests/rqlited-later-pin: $(BUILD)/core/server/main.o $(BUILD)/tests/lib/later_pin.o $(NODE_ARCHIVES)
@@ -114,14 +114,14 @@ include tests/lib/lint.mk
 check: export TIER := quick
 check: unit check-shape check-docs ## before a commit: quick unit tests, format, layering, call cycles, naming, links
 	@python3 tests/lib/check-includes $(BUILD)
-	@bash deploy/build/install-packages clang-format
-	@git ls-files '*.c' '*.h' | xargs -r clang-format --dry-run -Werror
+	@bash deploy/build/install-packages clang-format-22
+	@git ls-files '*.c' '*.h' | xargs -r clang-format-22 --dry-run -Werror
 check-includes: ; @python3 tests/lib/check-includes
 check-shape: ; @python3 tests/lib/check-shape
 check-docs: ; @python3 tests/lib/check-docs
 format: ## clang-format every source
-	@bash deploy/build/install-packages clang-format
-	@git ls-files '*.c' '*.h' | xargs -r clang-format -i
+	@bash deploy/build/install-packages clang-format-22
+	@git ls-files '*.c' '*.h' | xargs -r clang-format-22 -i
 docs: all ## regenerate the flags, metrics, shell and HTTP API pages in docs/reference
 	@$$(/usr/bin/python3 -c 'import yaml' 2>/dev/null && echo /usr/bin/)python3 tests/lib/generate-docs --write
 flags: docs

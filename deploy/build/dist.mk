@@ -1,7 +1,7 @@
 # Archives that need only glibc 2.34 (docs/getting-started/install.md).
 #
 # For this machine's architecture, the ordinary build's objects are linked again with static libraries. For the other
-# one, a sub-make builds the variant "cross" with Debian's cross compiler.
+# one, a sub-make builds the variant "cross" with clang, and with the linker and the runtime of Debian's cross GCC, which is too old for C23.
 
 HOST_ARCH     := $(subst x86_64,amd64,$(subst aarch64,arm64,$(shell uname -m)))
 # Only the command line sets it: many environments export an ARCH of their own.
@@ -37,9 +37,9 @@ dist-binary: dist-possible
 	+@$(MAKE) --no-print-directory $(PARALLEL) $(DIST)/$(DIST_NAME).tar.gz
 else
 dist-binary: dist-possible $(DIST_SYSROOT)/unpacked
-	@bash deploy/build/install-packages gcc-$(subst _,-,$(TRIPLET)) libc6-dev-$(ARCH)-cross
+	@bash deploy/build/install-packages $(CLANG) gcc-$(subst _,-,$(TRIPLET)) libc6-dev-$(ARCH)-cross
 	+@PKG_CONFIG_SYSROOT_DIR=$(DIST_SYSROOT) PKG_CONFIG_LIBDIR=$(DIST_SYSROOT)/usr/lib/$(TRIPLET)/pkgconfig \
-	    $(MAKE) --no-print-directory $(PARALLEL) VARIANT=cross CC=$(TRIPLET)-gcc AR=$(TRIPLET)-ar \
+	    $(MAKE) --no-print-directory $(PARALLEL) VARIANT=cross CC='$(CLANG) --target=$(TRIPLET)' AR=$(TRIPLET)-ar \
 	    BUILD=$(DIST_WORK)/objects PIC=$(DIST_WORK)/pic SQLITE_OUT=$(DIST_WORK)/sqlite FROZEN_OUT=$(DIST_WORK)/frozen \
 	    RUN_BUNDLE=$(DIST_WORK)/bundle \
 	    EXTRA_FLAGS='$(addprefix -isystem $(DIST_SYSROOT)/usr/include,/ /$(TRIPLET))' \

@@ -5,7 +5,7 @@ FUZZ_BIN := $(FUZZ_SRC:%.c=build/fuzz/%)
 FUZZ_CLIENT := $(addprefix $(BUILD)/clients/run/pages/,commit/format.o commit/page_map.o commit/wal_index.o tree/entry.o)
 fuzz-build:
 	@$(MAKE) --no-print-directory VARIANT=release build/fuzz/objects.txt
-	@$(MAKE) --no-print-directory CC=clang VARIANT=fuzz fuzz-bin
+	@$(MAKE) --no-print-directory CC=$(CLANG) VARIANT=fuzz fuzz-bin
 fuzz-bin: $(FUZZ_BIN)
 ifneq ($(VARIANT),fuzz)
 # The targets reach less than half of the server, and instrumented code compiles slowly. A trial link of the ordinary

@@ -7,11 +7,12 @@ build/tsan-pic/clients/run/pages/hook/identity.o: FLAGS += -Dclone=__clone
 # The unit tests of the database layer get an instrumented SQLite. Its object replaces the library's, which is linked later.
 build/asan/sqlite/sqlite3.o: SQLITE_CC = $(CC) -std=gnu23 $(OPT_asan) -Og -g1 -fno-omit-frame-pointer -pthread $(SQLITE_FLAGS)
 $(filter build/asan/tests/unit/db/%,$(UNIT_BIN)): build/asan/sqlite/sqlite3.o
-asan tsan: deps-test ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
+deps-sanitizers: deps-test ; @bash deploy/build/install-packages $(if $(COMPILER_PACKAGE),$(PACKAGES_FUZZ))
+asan tsan: deps-sanitizers ## the tests of `make test` under sanitizers (TIER=exhaustive for the others)
 	@TIER=$(or $(TIER),quick) VARIANT=$@ T="$(T)" bash tests/lib/run-tests
 # -Og with line tables compiles in less than half the time. Warnings are left to the other builds.
 SANITIZED := EXTRA_FLAGS='-Og -g1 -w' SELECTION=sanitized.txt
-test-sanitizers: deps-test ## unit tests, simulator seeds and tests/sanitized.txt under ASan and UBSan, and that list under TSan
+test-sanitizers: deps-sanitizers ## unit tests, simulator seeds and tests/sanitized.txt under ASan and UBSan, and that list under TSan
 	@status=0; for variant in asan tsan; do \
 	    $(SANITIZED) TIER=quick VARIANT=$$variant T="$(T)" bash tests/lib/run-tests || status=1; \
 	done; exit $$status
@@ -24,4 +25,4 @@ ifdef SELECTION
 $(patsubst %.c,build/asan/%.o,$(filter %.c,$(UNIT_QUICK))): WARN += -O0 -fno-sanitize=undefined
 endif
 
-.PHONY: asan tsan test-sanitizers build-sanitizers
+.PHONY: deps-sanitizers asan tsan test-sanitizers build-sanitizers

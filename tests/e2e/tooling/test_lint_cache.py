@@ -9,7 +9,7 @@ import pytest
 
 from conftest import ROOT
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.skipif(not shutil.which("clang-tidy"), reason="make lint installs clang-tidy")]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.skipif(not shutil.which("clang-tidy-22"), reason="make lint installs clang-tidy")]
 CONFIGURATION = "Checks: '-*,misc-redundant-expression{}'\nWarningsAsErrors: '*'\n"
 SOURCE = """#include "a.h"
 int f(int a, int b) { return a == b; }

@@ -6,6 +6,12 @@ import subprocess
 import pytest
 from conftest import ROOT
 
+COMPILER = """case "$*" in
+*${REJECTS:-nothing}*) exit 1;;
+*-dM*) printf "#define %s 1\\n" ${MACROS:-__linux__ __GLIBC__ __LP64__};;
+"-std=c23 -E "*) echo 1;;
+esac"""
+
 
 class System:
     """A PATH with only basic tools, a compiler that accepts everything, and all libraries except those in ABSENT."""
@@ -17,7 +23,7 @@ class System:
         self.mock("id", "echo 0")
         self.mock("protoc", "")
         self.mock("protoc-gen-c", "")
-        self.mock("cc", 'case "$*" in *${REJECTS:-nothing}*) exit 1;; *-dM*) printf "#define %s 1\\n" ${MACROS:-__linux__ __GLIBC__ __LP64__};; esac')
+        self.mock("cc", COMPILER)
         self.mock("pkg-config", 'for p in $ABSENT; do case " $* " in *" $p "*) exit 1;; esac; done\n'
                                 'if [ "$1" = --libs ]; then shift; printf " -l%s" "$@"; fi')
 
@@ -65,6 +71,20 @@ def test_apt_installs_the_rest_where_it_has_no_llhttp(system):
     assert "recommends zlib1g-dev\nmissing: libllhttp-dev|" in system.make("deps", ABSENT="libllhttp zlib", status=2)
     system.mock("apt-cache", '[ "$2" = node-llhttp ] && echo found')
     assert system.make("deps", ABSENT="libllhttp zlib").endswith("recommends node-llhttp zlib1g-dev\n")
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize("old", ['case "$*" in *-std=c23*) exit 1;; esac', 'case "$*" in "-std=c23 -E "*) cat;; esac'], ids=["gcc-12", "gcc-14"])
+def test_debians_clang_replaces_a_cc_without_embed(system, old):
+    system.mock("getconf", "echo 64")
+    system.mock("apt-get", 'echo "$@"')
+    assert system.make("deps") == ""
+    system.mock("cc", old)
+    assert system.make("deps").endswith("recommends clang-22\n")
+    assert "cc is too old for C23" in system.plan(status=2)
+    system.mock("clang-22", COMPILER)
+    assert system.make("deps") == "" and "clang-22 -std=c23" in system.plan()
+    assert "cc is too old for C23" in system.plan(CC="cc", status=2)
 
 
 @pytest.mark.parametrize("macros", ["__linux__ __LP64__", "__linux__ __GLIBC__"])

@@ -175,8 +175,9 @@ struct tree_node *tree_find(const struct tree *tree, const struct tree_node *dir
                             const char *name)
 {
     struct tree_key key;
+    size_t len = tree_make_key(&key, directory, name);
 
-    return map_get(&tree->by_name, &key, tree_make_key(&key, directory, name));
+    return map_get(&tree->by_name, &key, len);
 }
 
 struct tree_node *tree_find_inode(const struct tree *tree, const struct stat *info)
