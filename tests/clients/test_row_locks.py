@@ -124,7 +124,7 @@ def test_skip_locked_passes_locked_rows_with_a_function_of_the_application(conne
 
 
 def test_the_guides_job_queue(node, capsys):
-    guide = Path(ROOT, "docs/guides/transactions.md").read_text()
+    guide = Path(ROOT, "docs/guides/row-locks.md").read_text()
     schema, worker, claim = re.findall(r"```\w+\n(.*?)```", guide.partition("## Example: a job queue")[2], re.S)[:3]
     node.start().execute(schema, "INSERT INTO job (payload) VALUES ('a'), ('b'), ('c')")
     with closing(rqlited.connect(url(node), autocommit=True)) as db:
