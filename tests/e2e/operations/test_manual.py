@@ -102,7 +102,9 @@ def test_no_example_listens_on_a_host_name():
 def test_the_metrics_page_lists_what_a_node_exports(node):
     families = re.findall(r"^# TYPE (?!rqlite_vars_)(\w+) (\w+)", node.start().get("/metrics").text, re.MULTILINE)
     assert families
-    assert [name for name, kind in families if f"`{name}` | {kind}" not in TEXTS["docs/reference/metrics.md"]] == []
+    listed = {name: "histogram" if marked else "counter" if name.endswith("_total") else "gauge"
+              for name, marked in re.findall(r"^\| `(\w+)`( \(histogram\))?", TEXTS["docs/reference/metrics.md"], re.MULTILINE)}
+    assert [name for name, kind in families if listed.get(name) != kind] == []
 
 
 def test_what_messages_and_alerts_cite_exists():
