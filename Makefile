@@ -20,10 +20,11 @@ PARALLEL  = $(if $(findstring j,$(filter-out --%,$(MFLAGS))),,-j$(shell nproc))
 # --- compiler -------------------------------------------------------------------------------
 # The code is C23, for GCC 16. Debian 12 and 13 have no GCC with #embed, so clang takes the place of a `cc` that lacks it.
 has_c23   = $(shell echo __STDC_EMBED_FOUND__ | $(1) -std=c23 -E -P -x c - 2>/dev/null | grep -x 1)
+# Debian 12 has clang 22 only in its security suite.
 CLANG    := clang-22
 ifeq ($(origin CC)$(call has_c23,$(CC)),default)
-CC       := $(if $(shell command -v $(CLANG)),$(CLANG),cc)
-COMPILER_PACKAGE := $(CLANG)
+CC       := $(notdir $(firstword $(shell command -v $(CLANG) || command -v clang-19) cc))
+COMPILER_PACKAGE := '$(CLANG)|clang-19'
 endif
 IS_CLANG := $(findstring clang,$(shell $(CC) --version 2>/dev/null))
 STRIP    ?= $(shell $(CC) -print-prog-name=strip)

@@ -63,6 +63,8 @@ $(BUILD)/tests/unit/clients/run/test_directory: $(patsubst %.c,$(BUILD)/%.o,$(wi
 # Test code is compiled unoptimised and with line tables only (CFLAGS=-g adds variables), which is several times faster.
 # Warnings that need the optimiser are left to `make asan`. Tests that include product code or a simulator stay optimised.
 build/release/tests/unit/%.o: WARN += -g1
+# clang suspects a missing comma wherever a table wraps a long string.
+$(BUILD)/tests/unit/%.o: WARN += $(if $(IS_CLANG),-Wno-string-concatenation)
 UNIT_QUICK := $(shell grep -LE 'include "(core/.*|.*sim|.*faulty_io)\.c"' $(UNIT_SRC) /dev/null)
 UNIT_FLAGS := -O0 -U_FORTIFY_SOURCE $(addprefix -Wno-,unknown-warning-option format-truncation format-overflow maybe-uninitialized restrict \
     stringop-overflow stringop-overread stringop-truncation array-bounds nonnull clobbered use-after-free dangling-pointer)

@@ -7,7 +7,7 @@ PGO_PACKAGES := python3 python3-grpcio python3-protobuf protobuf-compiler
 # The caller has built SQLite and the frozen programs. A cached object could write its profile into another checkout, so ccache is off.
 PGO_MAKE = CCACHE_DISABLE=1 $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
 
-deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES) $(if $(IS_CLANG)$(COMPILER_PACKAGE),llvm-22 libclang-rt-22-dev)
+deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES) $(if $(IS_CLANG)$(COMPILER_PACKAGE),'llvm-22|llvm-19' 'libclang-rt-22-dev|libclang-rt-19-dev')
 
 build/pgo-stubs/database_pb2.py: proto/rqlite/v1/database.proto | deps-pgo
 	@mkdir -p $(@D) && /usr/bin/protoc -I$(<D) --python_out=$(@D) $(<F)

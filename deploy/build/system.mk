@@ -25,7 +25,7 @@ MISSING := $(strip $(shell for c in $(firstword $(CC)) pkg-config $(PROTOC_C:pro
              $(call absent,$(REQUIRED_PC)) \
              $(if $(LLHTTP_PC),$(shell pkg-config --atleast-version=9 libllhttp 2>/dev/null || echo llhttp)))
 $(if $(MISSING),$(error missing: $(MISSING).  `make deps` installs all that the build needs; see docs/getting-started/install.md))
-$(if $(call has_c23,$(CC)),,$(error $(CC) is too old for C23: set CC to GCC 16 or clang 22.  On Debian, `make deps` installs $(CLANG)))
+$(if $(call has_c23,$(CC)),,$(error $(CC) is too old for C23: set CC to GCC 16 or clang 22.  On Debian, `make deps` installs one))
 ABSENT_PC := $(call absent,libedit sqlite3)
 endif
 

@@ -80,7 +80,9 @@ def test_debians_clang_replaces_a_cc_without_embed(system, old):
     system.mock("apt-get", 'echo "$@"')
     assert system.make("deps") == ""
     system.mock("cc", old)
-    assert system.make("deps").endswith("recommends clang-22\n")
+    for available in "clang-19", "clang-22":
+        system.mock("apt-cache", f'case $2 in clang-19 | {available}) echo found;; esac')
+        assert system.make("deps").endswith(f"recommends {available}\n")
     assert "cc is too old for C23" in system.plan(status=2)
     system.mock("clang-22", COMPILER)
     assert system.make("deps") == "" and "clang-22 -std=c23" in system.plan()
