@@ -54,8 +54,8 @@ def describe(pgx: str) -> dict[str, str]:
               "with prepared statements. Clients are goroutines that share a pool",
         "Python": f"{output('python3', '-V').split()[1]}; psycopg {psycopg_version} with its C extension, "
                   "prepared statements and binary results. Clients are processes",
-        "Application": "200,000 accounts, 10 branches and 100 other tables. Transactions are serializable in rqlited, where the "
-                       "application retries conflicts, and `READ COMMITTED` in PostgreSQL",
+        "Application": "200,000 accounts, 10 branches and 100 other tables. Transactions are `READ COMMITTED` in PostgreSQL. "
+                       "In rqlited they are serializable unless noted, and the application retries conflicts",
     }
 
 

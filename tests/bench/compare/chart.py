@@ -9,10 +9,10 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
-from .results import CONCURRENT, OURS, PIPELINE, POSTGRES, TRANSACT, Row, number
+from .results import CONCURRENT, OURS, PIPELINE, POSTGRES, READ_COMMITTED, TRANSACT, Row, number
 
-COLORS = {OURS: "#0072b2", CONCURRENT: "#8ecbf0", TRANSACT: "#009e73", POSTGRES: "#b0b0b0", PIPELINE: "#606060"}
-BAR_HEIGHT = 0.18
+COLORS = {OURS: "#0072b2", CONCURRENT: "#8ecbf0", READ_COMMITTED: "#cc79a7", TRANSACT: "#009e73", POSTGRES: "#b0b0b0", PIPELINE: "#606060"}
+BAR_HEIGHT = 0.15
 
 
 def panel(axes: Axes, rows: list[Row]) -> None:
@@ -37,7 +37,7 @@ def draw(rows: list[Row], path: str) -> None:
     shown = [row for row in rows if row.group == group]
     # The same results give the same file.
     rcParams.update({"font.size": 10, "svg.hashsalt": "rqlited"})
-    figure = Figure(figsize=(9, 0.45 * len(shown) + 1.2))
+    figure = Figure(figsize=(9, 0.55 * len(shown) + 1.2))
     margin = 1 / figure.get_figheight()  # one inch
     figure.subplots_adjust(left=0.23, right=0.99, top=1 - 0.75 * margin, bottom=0.45 * margin, wspace=0.05)
     for axes, clients in zip(figure.subplots(1, 2, sharex=True, sharey=True), dict.fromkeys(row.clients for row in shown), strict=False):

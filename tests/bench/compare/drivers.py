@@ -10,7 +10,7 @@ from nodes import Node
 from . import bank, postgres, relay
 from .application import DEFERRED, MANY_CLIENTS, Application, dsn
 from .bank import OPERATIONS, Operation, Step
-from .results import CONCURRENT, OURS, PIPELINE, POSTGRES, RATE, TRANSACT, Row
+from .results import CONCURRENT, OURS, PIPELINE, POSTGRES, RATE, READ_COMMITTED, TRANSACT, Row
 from .run import Run, interleave, series
 
 WARM_UP_S = 0.3
@@ -29,7 +29,8 @@ def start(run: Run, scratch: str, size: int, other_tables: int = 100) -> list[No
 def systems_for(operation: Operation, clients: int) -> list[str]:
     """Only transactions that write can defer, and only several clients contend for the write lease."""
     transaction = len(operation.steps) > 1
-    return [OURS, POSTGRES, *[CONCURRENT] * (transaction and clients > 1), *[TRANSACT, PIPELINE] * (transaction and operation.writes > 0)]
+    return [OURS, POSTGRES, *[CONCURRENT, READ_COMMITTED] * (transaction and clients > 1),
+            *[TRANSACT, PIPELINE] * (transaction and operation.writes > 0)]
 
 
 def beside_postgres(run: Run, language: str, size: int, round_trip_ms: int = 0) -> None:
@@ -47,6 +48,7 @@ def beside_postgres(run: Run, language: str, size: int, round_trip_ms: int = 0) 
         theirs = server.dsn.replace(f":{port}/", f":{stack.enter_context(relay.delayed(int(port), round_trip_ms))}/")
         programs = {system: stack.enter_context(Application(language, address, many, driver, arguments)) for system, address, driver, arguments in (
             (OURS, ours, "rqlited", []), (CONCURRENT, ours + "?concurrent=true", "rqlited", []), (TRANSACT, ours, "rqlited", DEFERRED),
+            (READ_COMMITTED, ours + "?isolation_level=read_committed", "rqlited", []),
             (POSTGRES, theirs, "pgx" if language == "Go" and run.pgx == "stdlib" else native, []), (PIPELINE, theirs, native, DEFERRED))}
         peers = POSTGRES, PIPELINE
 

@@ -4,9 +4,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from statistics import geometric_mean, median
 
-SYSTEMS = ("rqlited", "concurrent=true", "`Transact`", "`-on-disk`", "no change capture", "baseline", "PostgreSQL", "PostgreSQL, pipelined",
-           "sqlite3", "rqlite")
-OURS, CONCURRENT, TRANSACT, ON_DISK, NO_CAPTURE, BASELINE, POSTGRES, PIPELINE, SQLITE, RQLITE = SYSTEMS
+SYSTEMS = ("rqlited", "concurrent=true", "`READ COMMITTED`", "`Transact`", "`-on-disk`", "no change capture", "baseline",
+           "PostgreSQL", "PostgreSQL, pipelined", "sqlite3", "rqlite")
+OURS, CONCURRENT, READ_COMMITTED, TRANSACT, ON_DISK, NO_CAPTURE, BASELINE, POSTGRES, PIPELINE, SQLITE, RQLITE = SYSTEMS
+MODES = OURS, CONCURRENT, READ_COMMITTED, TRANSACT  # of an application's transactions
 RATE, INSTRUCTIONS = "requests/s", "instructions"
 
 Sample = dict[str, float]
@@ -109,7 +110,7 @@ def mean_ratio(rows: list[Row], mode: str) -> float:
 
 
 def application_table(rows: list[Row]) -> str:
-    modes = [mode for mode in (OURS, CONCURRENT, TRANSACT) if any(mode in row.samples for row in rows)]
+    modes = [mode for mode in MODES if any(mode in row.samples for row in rows)]
     systems = [*modes, POSTGRES, PIPELINE]
     lines = [[row.title, *(rate_cell(row, system) for system in systems),
               *(ratio_cell(row.ratios(mode)) for mode in modes), cpu_cell(row)] for row in rows]
@@ -134,8 +135,8 @@ def application_summary(groups: dict[str, list[Row]]) -> str:
 
 
 def transaction_summary(rows: list[Row]) -> str:
-    return layout(["Workload", "Setup", "`BEGIN`", f"`{CONCURRENT}`", TRANSACT, POSTGRES, PIPELINE, f"{TRANSACT} × pipelined"], [
-        [row.title, row.group, *(compared_cell(row, mode) for mode in (OURS, CONCURRENT, TRANSACT)),
+    return layout(["Workload", "Setup", "`BEGIN`", f"`{CONCURRENT}`", READ_COMMITTED, TRANSACT, POSTGRES, PIPELINE, f"{TRANSACT} × pipelined"], [
+        [row.title, row.group, *(compared_cell(row, mode) for mode in MODES),
          *(median_cell(row, peer) for peer in (POSTGRES, PIPELINE)), f"{median(row.ratios(TRANSACT, PIPELINE)):.2f}"] for row in rows])
 
 
