@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/base/base64.h"
 #include "core/base/json_lex.h"
 #include "core/base/text.h"
 #include "core/base/utf8.h"
@@ -15,6 +16,7 @@ enum { DEPTH_MAX = 2048 };
 /* jansson's parser reads a byte at a time, and refuses some numbers that the server writes. */
 struct json_reader {
     char *at, *end; /* in a copy of the text, with a NUL at its end */
+    int cell_depth; /* of the cells of the rows that are being read, or 0 */
     bool no_memory;
 };
 
@@ -36,6 +38,17 @@ const char *json_infinity(const json_t *value)
     if (json_object_size(value) != 1) return NULL;
     key = json_object_iter_key(json_object_iter((json_t *)(uintptr_t)value));
     return json_find_infinity(key, strlen(key));
+}
+
+/* A blob becomes an object with its bytes in one string: a value for each would take 40 bytes. */
+static const char BLOB_KEY[] = "blob bytes";
+
+const uint8_t *json_blob(const json_t *value, size_t *len)
+{
+    const json_t *bytes = json_is_object(value) ? json_object_get(value, BLOB_KEY) : NULL;
+
+    *len = json_string_length(bytes);
+    return (const uint8_t *)json_string_value(bytes);
 }
 
 static bool json_accept(struct json_reader *r, char c)
@@ -81,18 +94,42 @@ static bool json_read_string(struct json_reader *r, char **text, size_t *len)
     return *r->at == '"' && json_lex_string(&r->at, r->end, text, len) == JSON_LEX_OK;
 }
 
+/* Decodes in place, since the bytes are shorter than their digits. */
+static json_t *json_read_blob(struct json_reader *r)
+{
+    char *const bytes = r->at++;
+    size_t n = 0;
+
+    while (n == 0 ? !json_accept(r, ']') : json_accept(r, ',')) {
+        json_lex_skip_space(&r->at, r->end);
+        const char *first = r->at;
+        unsigned byte = 0;
+
+        while (byte <= UINT8_MAX && *r->at >= '0' && *r->at <= '9')
+            byte = 10 * byte + (unsigned)(*r->at++ - '0');
+        if (r->at == first || byte > UINT8_MAX) return NULL;
+        bytes[n++] = (char)byte;
+    }
+    if (n > 0 && !json_accept(r, ']')) return NULL;
+    return json_allocated(r, json_pack("{so}", BLOB_KEY, json_stringn_nocheck(bytes, n)));
+}
+
 static json_t *json_read_value(struct json_reader *r, int depth);
 
 static bool json_read_member(struct json_reader *r, json_t *parent, int depth)
 {
     char *key = NULL;
-    size_t len;
+    size_t len = 0;
 
     if (json_is_object(parent) &&
         !(json_read_string(r, &key, &len) && json_accept(r, ':')))
         return false;
+    const int outer_cell_depth = r->cell_depth;
+
+    if (key) r->cell_depth = len == 6 && memcmp(key, "values", 6) == 0 ? depth + 2 : 0;
     json_t *value = json_read_value(r, depth);
 
+    r->cell_depth = outer_cell_depth;
     if (!value) return false;
     r->no_memory = (key ? json_object_set_new_nocheck(parent, key, value)
                         : json_array_append_new(parent, value)) != 0;
@@ -122,7 +159,9 @@ static json_t *json_read_value(struct json_reader *r, int depth)
     json_lex_skip_space(&r->at, r->end);
     switch (*r->at) {
     case '\0': return NULL;
-    case '[': return json_read_members(r, json_array(), ']', depth);
+    case '[':
+        if (depth > 0 && depth == r->cell_depth) return json_read_blob(r);
+        return json_read_members(r, json_array(), ']', depth);
     case '{': return json_read_members(r, json_object(), '}', depth);
     case 't': return json_read_literal(r, "true", json_true());
     case 'f': return json_read_literal(r, "false", json_false());
@@ -182,26 +221,16 @@ void json_mark_foreign(json_t *results, const char *text, size_t len)
 }
 
 /* NULL: out of memory. */
-static json_t *json_encode_blob(const json_t *bytes)
+static json_t *json_encode_blob(const uint8_t *bytes, size_t n)
 {
-    static const char DIGITS[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    size_t n = json_array_size(bytes);
     struct buf text;
 
     buf_init(&text, 0);
-    for (size_t i = 0; i < n; i += 3) {
-        uint32_t bits = 0;
-
-        for (size_t k = 0; k < 3; k++)
-            bits = bits << 8 | (uint8_t)json_integer_value(json_array_get(bytes, i + k));
-        for (size_t k = 0; k < 4; k++)
-            buf_append_u8(&text,
-                          i + k > n ? '=' : (uint8_t)DIGITS[bits >> (18 - 6 * k) & 63]);
-    }
-    json_t *value = buf_error(&text)
-                        ? NULL
-                        : json_stringn(n ? (const char *)text.data : "", text.len);
+    base64_encode(&text, bytes, n, 0);
+    json_t *value =
+        buf_error(&text)
+            ? NULL
+            : json_stringn_nocheck(n ? (const char *)text.data : "", text.len);
     buf_fini(&text);
     return value;
 }
@@ -214,10 +243,11 @@ bool json_find_blobs(json_t *rows, bool encode)
         json_t *row = json_array_get(rows, r);
 
         for (size_t c = 0; c < json_array_size(row); c++) {
-            if (!json_is_array(json_array_get(row, c))) continue;
-            found = true;
-            if (encode)
-                json_array_set_new(row, c, json_encode_blob(json_array_get(row, c)));
+            size_t len;
+            const uint8_t *bytes = json_blob(json_array_get(row, c), &len);
+
+            found |= bytes != NULL;
+            if (bytes && encode) json_array_set_new(row, c, json_encode_blob(bytes, len));
         }
     }
     return found;

@@ -17,6 +17,10 @@ MUST_USE enum err json_read(json_t **out, const char *text, size_t len, struct w
 /* "9e999" or "-9e999" if that is the value, else NULL. */
 const char *json_infinity(const json_t *value);
 
+/* The bytes of a blob, or NULL for any other value. json_read() makes a blob of each array in
+ * a row of "values". */
+const uint8_t *json_blob(const json_t *value, size_t *len);
+
 /* Append s as a JSON string, in the form of [http-api#values], except that bytes that are
  * not valid UTF-8 are left for the server to judge. */
 void json_append_string(struct buf *out, const char *s, size_t len);
@@ -24,7 +28,7 @@ void json_append_string(struct buf *out, const char *s, size_t len);
 /* Append a number as the server writes it. */
 void json_append_number(struct buf *out, const json_t *number);
 
-/* Have the rows blobs, as arrays of bytes?  encode: make base64 of them. */
+/* Have the rows blobs?  encode: make base64 of them. */
 bool json_find_blobs(json_t *rows, bool encode);
 
 /* Give the key "foreign" to those results of an answer, read from this text, that have text

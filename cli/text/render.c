@@ -12,6 +12,7 @@
 #include "cli/text/json.h"
 #include "cli/text/sqltext.h"
 #include "cli/text/vocabulary.h"
+#include "core/base/text.h"
 
 static const char *const MODE_NAMES[RENDER_MODES] = {
     "column",   "csv",    "json", "line", "list",  "box",        "table",
@@ -158,6 +159,25 @@ static void render_append_map(struct buf *out, const json_t *object)
     free(keys);
 }
 
+static void render_append_object(struct buf *out, const json_t *object)
+{
+    size_t len;
+    const uint8_t *bytes = json_blob(object, &len);
+
+    if (bytes) {
+        buf_append_u8(out, '[');
+        for (size_t i = 0; i < len; i++) {
+            if (i > 0) buf_append_u8(out, ' ');
+            buf_append_i64(out, bytes[i]);
+        }
+        buf_append_u8(out, ']');
+    } else if (json_infinity(object)) {
+        buf_append_str(out, json_infinity(object));
+    } else {
+        render_append_map(out, object);
+    }
+}
+
 void render_value(struct buf *out, const json_t *value, const char *null_text)
 {
     switch (value ? json_typeof(value) : JSON_NULL) {
@@ -177,12 +197,7 @@ void render_value(struct buf *out, const json_t *value, const char *null_text)
         }
         buf_append_u8(out, ']');
         break;
-    case JSON_OBJECT:
-        if (json_infinity(value))
-            buf_append_str(out, json_infinity(value));
-        else
-            render_append_map(out, value);
-        break;
+    case JSON_OBJECT: render_append_object(out, value); break;
     }
 }
 
@@ -710,12 +725,13 @@ enum err render_statements(struct buf *out, const json_t *values, struct why *wh
 
 static void render_append_json(const struct table *t, const json_t *value, size_t depth)
 {
-    size_t n = json_array_size(value);
+    size_t n;
+    const uint8_t *bytes = json_blob(value, &n);
     struct buf *out = t->out;
 
     if (json_is_number(value)) {
         render_append_number(t, out, value);
-    } else if (!json_is_array(value) && !json_is_string(value)) {
+    } else if (!bytes && !json_is_string(value)) {
         render_value(out, value, "null");
     } else if (json_is_string(value)) {
         json_append_string(out, json_string_value(value), json_string_length(value));
@@ -725,7 +741,7 @@ static void render_append_json(const struct table *t, const json_t *value, size_
         for (size_t i = 0; i < n; i++) {
             buf_append_str(out, i == 0 ? "[\n" : ",\n");
             render_append_spaces(out, 2 * (depth + 1));
-            render_append_json(t, json_array_get(value, i), depth + 1);
+            buf_append_i64(out, bytes[i]);
         }
         buf_append_u8(out, '\n');
         render_append_spaces(out, 2 * depth);
@@ -876,13 +892,18 @@ static void render_append_quoted(struct buf *out, const char *text, size_t len)
 
 static void render_append_literal(const struct table *t, const json_t *value)
 {
+    size_t len;
+    const uint8_t *bytes = json_blob(value, &len);
+
     if (json_is_string(value)) {
         render_append_quoted(t->out, json_string_value(value), json_string_length(value));
-    } else if (json_is_array(value)) {
+    } else if (bytes) {
         buf_append_str(t->out, "X'");
-        for (size_t i = 0; i < json_array_size(value); i++)
-            buf_printf(t->out, "%02x",
-                       (unsigned)json_integer_value(json_array_get(value, i)));
+        char *digits = (char *)buf_reserve(t->out, 2 * len + 1);
+
+        if (!digits) return;
+        text_hex(digits, bytes, len);
+        buf_advance(t->out, 2 * len);
         buf_append_u8(t->out, '\'');
     } else if (json_is_number(value)) {
         render_append_number(t, t->out, value);

@@ -257,12 +257,34 @@ void json_put_base64(struct buf *out, const void *data, size_t n)
     buf_append_u8(out, '"');
 }
 
+/* Up to PIECE numbers, each after a comma. No branch depends on the bytes, which are often random. */
+static void json_put_bytes(struct buf *out, const uint8_t *data, size_t n)
+{
+    uint8_t text[4 * PIECE], *to = text;
+
+    for (size_t i = 0; i < n; i++) {
+        const unsigned byte = data[i];
+
+        *to++ = ',';
+        *to = (uint8_t)('0' + byte / 100);
+        to += byte >= 100;
+        *to = (uint8_t)('0' + byte / 10 % 10);
+        to += byte >= 10;
+        *to++ = (uint8_t)('0' + byte % 10);
+    }
+    buf_append(out, text, (size_t)(to - text));
+}
+
 void json_put_blob_array(struct json *j, const uint8_t *data, size_t n)
 {
     json_open(j, '[');
-    for (size_t i = 0; i < n && !buf_error(j->out); i++) {
+    for (size_t i = 0; i < n && !buf_error(j->out);) {
         json_item(j);
-        json_put_uint(j->out, data[i]);
+        json_put_uint(j->out, data[i++]);
+        const size_t more = j->pretty ? 0 : n - i < PIECE ? n - i : PIECE;
+
+        json_put_bytes(j->out, data + i, more);
+        i += more;
     }
     json_close(j, ']');
 }

@@ -90,6 +90,7 @@ static void documents_are_read_as_jansson_reads_them(void **state)
         "} ",
         "{\"a\":1,\"a\":2,\"\\u00e9\\n\":[[],[[0]]]}",
         "[\"\",\"a\\u0000b\",\"\\ud83d\\ude00 \xc3\xa9 \\\"\\\\\\/\\b\\f\\n\\r\\t\"]",
+        "{\"values\":[{\"a\":[300]}],\"b\":[[[300]]]}",
         "[9223372036854775807,-9223372036854775808,1e-400,1E+2]"};
 
     (void)state;
@@ -116,6 +117,58 @@ static void endless_nesting_is_refused(void **state)
     assert_int_equal(json_read(&json, text, sizeof text, NULL), ERR_CORRUPT);
 }
 
+static size_t allocated_bytes;
+
+static void *counting_malloc(size_t size)
+{
+    allocated_bytes += size;
+    return malloc(size);
+}
+
+static void a_blob_needs_no_value_for_each_byte(void **state)
+{
+    enum { BYTES = 100000 };
+    struct buf text;
+    json_t *json = NULL;
+    size_t len;
+
+    (void)state;
+    buf_init(&text, 0);
+    buf_append_str(&text, "{\"values\":[[[");
+    for (size_t i = 0; i < BYTES; i++)
+        buf_printf(&text, "%s%zu", i ? " , " : "", i % 256);
+    buf_append_str(&text, "],[ ]]]}");
+    json_set_alloc_funcs(counting_malloc, free);
+    assert_int_equal(json_read(&json, (char *)text.data, text.len, NULL), ERR_OK);
+    json_set_alloc_funcs(malloc, free);
+    assert_in_range(allocated_bytes, BYTES, BYTES + 2000);
+    const json_t *row = json_array_get(json_object_get(json, "values"), 0);
+    const uint8_t *bytes = json_blob(json_array_get(row, 0), &len);
+
+    assert_int_equal(len, BYTES);
+    for (size_t i = 0; i < BYTES; i++) assert_int_equal(bytes[i], i % 256);
+    assert_non_null(json_blob(json_array_get(row, 1), &len));
+    assert_int_equal(len, 0);
+    json_decref(json);
+    buf_fini(&text);
+}
+
+static void a_blob_has_only_bytes(void **state)
+{
+    static const char *const rows[] = {"[256]", "[4294967296]", "[-1]",
+                                       "[1.5]", "[1,]",         "[,1]",
+                                       "[1 2]", "[\"a\"]",      "[1"};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        char text[64];
+        json_t *json = NULL;
+
+        snprintf(text, sizeof text, "{\"values\":[[%s]]}", rows[i]);
+        assert_int_equal(json_read(&json, text, strlen(text), NULL), ERR_CORRUPT);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -124,6 +177,8 @@ int main(void)
         cmocka_unit_test(what_is_not_json_is_refused),
         cmocka_unit_test(documents_are_read_as_jansson_reads_them),
         cmocka_unit_test(endless_nesting_is_refused),
+        cmocka_unit_test(a_blob_needs_no_value_for_each_byte),
+        cmocka_unit_test(a_blob_has_only_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

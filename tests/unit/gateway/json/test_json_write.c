@@ -172,6 +172,25 @@ static void blobs_are_base64_or_arrays(void **state)
     assert_string_equal(text(), "[]");
 }
 
+static void a_long_array_has_every_byte(void **state)
+{
+    static uint8_t bytes[10000];
+    struct buf expected;
+    struct json j;
+
+    (void)state;
+    buf_init(&expected, 0);
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        bytes[i] = (uint8_t)(i % 257);
+        buf_printf(&expected, "%c%u", i ? ',' : '[', bytes[i]);
+    }
+    buf_append(&expected, "]", 2);
+    json_init(&j, &out, false);
+    json_put_blob_array(&j, bytes, sizeof bytes);
+    assert_string_equal(text(), (char *)expected.data);
+    buf_fini(&expected);
+}
+
 /* A row may have ten billion bytes, which are one value many times. */
 static void a8_an_array_ends_where_its_buffer_is_full(void **state)
 {
@@ -244,6 +263,7 @@ int main(void)
         cmocka_unit_test(reals_are_the_shortest_that_read_back),
         cmocka_unit_test(durations_are_seconds),
         cmocka_unit_test(blobs_are_base64_or_arrays),
+        cmocka_unit_test(a_long_array_has_every_byte),
         cmocka_unit_test(commas_and_lines_are_in_place),
         cmocka_unit_test(a8_an_array_ends_where_its_buffer_is_full),
     };
