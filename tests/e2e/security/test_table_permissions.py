@@ -177,6 +177,13 @@ def test_a_stored_name_of_a_table_valued_function_never_reaches_a_later_table(ap
     assert "error" in app.result("SELECT * FROM app_v")
 
 
+def test_a_stored_call_never_searches_a_later_full_text_table_of_that_name(app):
+    Connection(app).run("CREATE VIEW app_v AS SELECT * FROM json_each('[1]')")
+    for sql in "CREATE VIRTUAL TABLE json_each USING fts5(body)", "ALTER TABLE docs RENAME TO JSON_EACH":
+        assert "use another name" in app.node.post("/db/execute", [sql]).results[0].get("error", "")
+    assert app.result("SELECT value FROM app_v")["values"] == [[1]]
+
+
 LEAK = "(SELECT json_extract('{}', max(v)) FROM secret)"
 
 

@@ -4,18 +4,38 @@
  * rights of the schema, also in the statements of other users.
  */
 
-/* Not by the registered modules alone, because some are registered at their first use. */
-static bool access_is_table_function(sqlite3 *db, const char *name)
+/* The table-valued functions that a limited user may call. Each is registered at its first use. */
+static bool access_is_public_function(const char *name)
 {
-    static const char *const late[] = {"json_each",  "json_tree",    "jsonb_each",
-                                       "jsonb_tree", "vector_top_k", "generate_series"};
-    const Module *module = sqlite3HashFind(&db->aModule, name);
+    static const char *const names[] = {"json_each",  "json_tree",    "jsonb_each",
+                                        "jsonb_tree", "vector_top_k", "generate_series"};
 
     if (plain_sqlite3_strnicmp(name, "pragma_", 7) == 0) return pragmaLocate(name + 7);
-    for (size_t i = 0; i < ArraySize(late); i++)
-        if (plain_sqlite3StrICmp(name, late[i]) == 0) return true;
-    return module && (!module->pModule->xCreate ||
-                      module->pModule->xCreate == module->pModule->xConnect);
+    for (size_t i = 0; i < ArraySize(names); i++)
+        if (plain_sqlite3StrICmp(name, names[i]) == 0) return true;
+    return false;
+}
+
+static bool access_is_table_function(sqlite3 *db, const char *name)
+{
+    const Module *module = sqlite3HashFind(&db->aModule, name);
+
+    return access_is_public_function(name) ||
+           (module && (!module->pModule->xCreate ||
+                       module->pModule->xCreate == module->pModule->xConnect));
+}
+
+/* For every user. A limited user's stored call of that function would search the table. */
+static void access_refuse_function_name(Parse *parse, const Table *table,
+                                        const char *name)
+{
+    if (IsVirtual(table) && !parse->db->init.busy &&
+        parse->eParseMode == PARSE_MODE_NORMAL &&
+        !access_is_temp(parse->db, table->pSchema) && access_is_public_function(name))
+        sqlite3ErrorMsg(parse,
+                        "a virtual table cannot have the name of the function %s(): "
+                        "use another name",
+                        name);
 }
 
 /* A stored name of a table-valued function refers to it as soon as no table has that name.
@@ -145,6 +165,7 @@ static bool access_shadows(Parse *parse, const Table *table, const char *name)
 
 static void access_rename(Parse *parse, const Table *table, const char *name)
 {
+    access_refuse_function_name(parse, table, name);
     if (!access_is_checked(parse) || access_is_temp(parse->db, table->pSchema)) return;
     if (access_alter(parse, table) && access_name(parse, ACCESS_SCHEMA, name) &&
         IsVirtual(table))
@@ -204,6 +225,7 @@ static void access_new_virtual_table(Parse *parse, const Table *table)
     bool is_temp = access_is_temp(parse->db, table->pSchema);
     int rc = SQLITE_OK;
 
+    access_refuse_function_name(parse, table, table->zName);
     if (!access_is_checked(parse) || parse->nErr || parse->db->mallocFailed ||
         !access_ask(parse, ACCESS_MODULE, arguments[0], NULL))
         return;
