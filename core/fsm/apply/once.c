@@ -67,6 +67,15 @@ static void once_print_of(uint8_t out[KEY_PRINT_BYTES], const Rqlite__ExecuteReq
     memcpy(out + used, m->once_print.data, KEY_PRINT_BYTES - used);
 }
 
+/* A connection's stored fingerprint of an older format cannot be compared. Its key and its serial
+ * number still identify the request, whose retry may follow an upgrade. */
+static bool once_is_same(const struct remembered *known, const struct remembered *fresh)
+{
+    return memcmp(known->print, fresh->print, KEY_PRINT_BYTES) == 0 ||
+           (get_le32(fresh->print + SERIAL) == KEY_PRINT_OF_VALUES &&
+            get_le32(known->print + SERIAL) != KEY_PRINT_OF_VALUES);
+}
+
 /* Into the recorder, too. */
 static enum err once_run(struct once *o, struct db *d, const struct db_context *ctx,
                          const struct db_request *req, const ProtobufCBinaryData *key,
@@ -166,7 +175,7 @@ enum err once_apply(struct once *o, struct db *d, const struct db_context *ctx,
                       "a later request with this idempotency key was carried out");
         return ERR_OK;
     }
-    if (memcmp(known.print, fresh.print, KEY_PRINT_BYTES) != 0) {
+    if (!once_is_same(&known, &fresh)) {
         (void)why_set(&out->refusal, ERR_CONFLICT,
                       "the idempotency key was used for another request");
         return ERR_OK;

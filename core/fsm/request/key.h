@@ -25,6 +25,9 @@ enum {
     KEY_PRINT_BYTES = 16 /* tell one request with a key from another */
 };
 
+/* The first four bytes of a connection's fingerprint, from state machine version 26 on. */
+constexpr uint32_t KEY_PRINT_OF_VALUES = 0x1a50514b;
+
 static inline bool key_is_of_queue(const void *key, size_t len)
 {
     return len == KEY_QUEUE_BYTES &&

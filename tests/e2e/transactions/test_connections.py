@@ -234,6 +234,14 @@ def test_after_a_leader_change_lost_temp_names_never_reach_main(cluster):
         node.wait_rows("SELECT * FROM p, k", [[7, 8, 3, 1]])
 
 
+@pytest.mark.parametrize("other", [["INSERT INTO k VALUES(?, 2)", 1], ["INSERT INTO k VALUES(?, 1)", 2], ["INSERT INTO k VALUES(?, 1)", "1"]])
+def test_a_retry_with_other_sql_or_values_is_refused(db, other):
+    db.send(["INSERT INTO k VALUES(?, 1)", 1])
+    db.last = (db.last[0], [other], "")
+    assert "error" in db.retry()
+    assert db.run("SELECT * FROM k") == [[1, 1]]
+
+
 def test_retries_take_effect_once_on_any_leader(cluster):
     cluster.start()
     db = Connection(cluster.follower())

@@ -9,6 +9,7 @@ import socket
 import pytest
 import releases
 from conftest import RQLITED, SANITIZED, build_for_tests, run, wait_until
+from json_connection import Connection
 from switching import EARLIER, KEEP, release, rules_of, sqlite_of, wait_held_back, wait_switched
 from test_disk_faults import Disk, library  # noqa: F401 (a fixture)
 from test_old_build import SCHEMA, Writer, add, check_equal, lead, restores
@@ -90,6 +91,17 @@ def test_a_node_switches_in_its_process_before_it_is_ready(node, new, mode, end)
     node.execute("INSERT INTO t VALUES('new')")
     assert node.kill().start(KEEP, *mode).query("SELECT v FROM t") == [["old"], ["new"]]
     assert sqlite_of(node) != EARLIER
+
+
+def test_a_connection_that_retries_after_the_switch_gets_its_first_response(node):
+    node.start(KEEP).execute("CREATE TABLE t(v)")
+    wait_held_back(node, "1", KEEP)
+    db = Connection(node)
+    first = db.send(["INSERT INTO t VALUES(?) RETURNING rowid", "once"])["results"]
+    release(node, "stop").wait_ready()
+    assert sqlite_of(node) != EARLIER
+    assert db.retry().get("results") == first
+    assert node.query("SELECT v FROM t") == [["once"]]
 
 
 @pytest.mark.parametrize("new", ["pretended"], indirect=True)
