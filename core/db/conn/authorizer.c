@@ -381,6 +381,7 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
     case SQLITE_CREATE_VIEW:
         seen->schema = seen->alter = true;
         seen->adds = schema && strcmp(schema, "main") == 0;
+        seen->index = seen->adds && action == SQLITE_CREATE_INDEX && !seen->table;
         return SQLITE_OK;
     case SQLITE_DROP_TABLE:
     case SQLITE_DROP_TEMP_TABLE:
@@ -388,6 +389,8 @@ int authorizer_decide(void *conn, int action, const char *a, const char *b,
         seen->schema = seen->alter = true;
         return SQLITE_OK;
     case SQLITE_DROP_INDEX:
+        seen->index = schema && strcmp(schema, "main") == 0;
+        [[fallthrough]];
     case SQLITE_DROP_TEMP_INDEX:
     case SQLITE_DROP_TEMP_TRIGGER:
     case SQLITE_DROP_TEMP_VIEW:

@@ -43,6 +43,7 @@ struct db_seen {
     bool table_is_new;    /* and there is none of that name */
     bool virtual;         /* makes a virtual one there; the same */
     bool adds;            /* makes an index, a view or a trigger there */
+    bool index;           /* creates or drops an index there */
     bool makes;           /* as CREATE: what it names is not there already */
     bool alter_table;     /* is ALTER TABLE */
     bool looks;           /* finds rows, by a plan */

@@ -35,7 +35,7 @@ enum db_prep_flag {
     PREP_FILLS_TABLE = 1 << 13, /* CREATE TABLE AS: conn->new_table */
     PREP_LOOK_AFTER = 1 << 15,  /* can the schema still be read, and soon enough? */
     PREP_OF_NODE = 1 << 16,     /* its rows may differ from node to node */
-    PREP_ADDS = 1 << 17,        /* makes something in main, and does nothing else */
+    PREP_ADDS = 1 << 17,        /* only makes something in main, or drops an index */
     PREP_GROWS = 1 << 18,       /* the schema may take too much memory after it */
     PREP_LOOKS = 1 << 19,       /* finds rows, by a plan */
     PREP_MAKES_VTAB = 1 << 20,  /* CREATE VIRTUAL TABLE */

@@ -53,6 +53,20 @@ static void loadAnalysis(Parse *parse, int i)
     if (!figures_adding) plain_loadAnalysis(parse, i);
 }
 
+/* SQLite loads the statistics over its earlier estimates, some of which would stay. */
+static void figures_reset(Table *table)
+{
+    enum { DEFAULT_ROWS = 200 }; /* a LogEst */
+
+    table->nRowLogEst = DEFAULT_ROWS;
+    if (!IsVirtual(table)) estimateTableWidth(table);
+    for (Index *index = table->pIndex; index; index = index->pNext) {
+        index->hasStat1 = index->bUnordered = index->noSkipScan = 0;
+        estimateIndexWidth(index);
+        sqlite3DefaultRowEst(index);
+    }
+}
+
 /* A row may mean the primary key of its table.  SQLite would look for that among thousands of
  * indexes, for each of a million rows. */
 int sqlite3AnalysisLoad(sqlite3 *db, int i)
@@ -68,6 +82,18 @@ int sqlite3AnalysisLoad(sqlite3 *db, int i)
         Table *t = sqliteHashData(e);
 
         t->figures_key = sqlite3PrimaryKeyIndex(t);
+        if (db->init.busy) figures_reset(t);
     }
     return plain_sqlite3AnalysisLoad(db, i);
+}
+
+int figures_reload(sqlite3 *db)
+{
+    const Hash *tables = &db->aDb[0].pSchema->tblHash;
+
+    if (!DbHasProperty(db, 0, DB_SchemaLoaded)) return SQLITE_OK;
+    views_forget(db);
+    for (HashElem *e = sqliteHashFirst(tables); e; e = sqliteHashNext(e))
+        figures_reset(sqliteHashData(e));
+    return sqlite3AnalysisLoad(db, 0);
 }
