@@ -4,10 +4,11 @@
 # build's object: the size of its stack frames decides how deeply SQL may nest, which must not vary with a profile.
 PGO_SERVER   := build/pgo/bin/rqlited
 PGO_PACKAGES := python3 python3-grpcio python3-protobuf protobuf-compiler
+CC_MAJOR      = $(firstword $(subst ., ,$(shell $(CC) -dumpversion)))
 # The caller has built SQLite and the frozen programs. A cached object could write its profile into another checkout, so ccache is off.
 PGO_MAKE = CCACHE_DISABLE=1 $(MAKE) --no-print-directory $(PARALLEL) -o build/sqlite/found.mk -o build/sqlite/libsqlite3.a VARIANT=pgo $(PGO_SERVER)
 
-deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES) $(if $(IS_CLANG)$(COMPILER_PACKAGE),'llvm-22|llvm-19' 'libclang-rt-22-dev|libclang-rt-19-dev')
+deps-pgo: ; @bash deploy/build/install-packages $(PGO_PACKAGES) $(if $(IS_CLANG),llvm-$(CC_MAJOR) libclang-rt-$(CC_MAJOR)-dev)
 
 build/pgo-stubs/database_pb2.py: proto/rqlite/v1/database.proto | deps-pgo
 	@mkdir -p $(@D) && /usr/bin/protoc -I$(<D) --python_out=$(@D) $(<F)

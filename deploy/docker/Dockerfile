@@ -16,7 +16,7 @@ COPY clients/c/build.mk clients/c/
 COPY clients/run/build.mk clients/run/
 COPY gateway/grpc/build.mk gateway/grpc/
 COPY deploy/build deploy/build
-RUN make deps deps-pgo
+RUN make deps && make deps-pgo
 
 COPY deploy/frozen deploy/frozen
 COPY --from=given /context/build/image /sqlite
