@@ -14,8 +14,9 @@
  * set.
  */
 #define T1(i, a, b, c, d, e, f, g, h)                                                    \
-    (((i)&1 ? a : 0U) ^ ((i)&2 ? b : 0U) ^ ((i)&4 ? c : 0U) ^ ((i)&8 ? d : 0U) ^         \
-     ((i)&16 ? e : 0U) ^ ((i)&32 ? f : 0U) ^ ((i)&64 ? g : 0U) ^ ((i)&128 ? h : 0U))
+    (((i) & 1 ? a : 0U) ^ ((i) & 2 ? b : 0U) ^ ((i) & 4 ? c : 0U) ^ ((i) & 8 ? d : 0U) ^ \
+     ((i) & 16 ? e : 0U) ^ ((i) & 32 ? f : 0U) ^ ((i) & 64 ? g : 0U) ^                   \
+     ((i) & 128 ? h : 0U))
 #define T4(i, ...)                                                                       \
     T1(i, __VA_ARGS__), T1((i) + 1, __VA_ARGS__), T1((i) + 2, __VA_ARGS__),              \
         T1((i) + 3, __VA_ARGS__)
@@ -26,10 +27,8 @@
     T16(i, __VA_ARGS__), T16((i) + 16, __VA_ARGS__), T16((i) + 32, __VA_ARGS__),         \
         T16((i) + 48, __VA_ARGS__)
 #define TABLE(...)                                                                       \
-    {                                                                                    \
-        T64(0, __VA_ARGS__), T64(64, __VA_ARGS__), T64(128, __VA_ARGS__),                \
-            T64(192, __VA_ARGS__)                                                        \
-    }
+    {T64(0, __VA_ARGS__), T64(64, __VA_ARGS__), T64(128, __VA_ARGS__),                   \
+     T64(192, __VA_ARGS__)}
 
 static const uint32_t table[8][256] = {
     TABLE(0xf26b8303, 0xe13b70f7, 0xc79a971f, 0x8ad958cf, 0x105ec76f, 0x20bd8ede,

@@ -14,7 +14,7 @@ struct list {
 };
 
 #define LIST_ITEM(ptr, type, member)                                                     \
-    ((type *)(void *)((char *)(ptr)-offsetof(type, member)))
+    ((type *)(void *)((char *)(ptr) - offsetof(type, member)))
 
 static inline void list_init(struct list *l)
 {

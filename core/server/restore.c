@@ -34,9 +34,7 @@ struct restore {
 };
 
 #define FLAG(name, type, field, help)                                                    \
-    {                                                                                    \
-        name, type, offsetof(struct restore, field), "", FLAG_WORKS, help                \
-    }
+    {name, type, offsetof(struct restore, field), "", FLAG_WORKS, help}
 static const struct flag rows[] = {
     FLAG("from", FLAG_STRING, from,
          "The file of -auto-backup or -auto-restore that names the backup"),

@@ -62,10 +62,7 @@ struct file {
     size_t len;
 };
 
-#define FILE_OF(name, type, data)                                                        \
-    {                                                                                    \
-        "/console/" name, type, data, sizeof data                                        \
-    }
+#define FILE_OF(name, type, data) {"/console/" name, type, data, sizeof data}
 static const struct file files[] = {
     FILE_OF("", "text/html; charset=utf-8", console_index_html),
     FILE_OF("static/activity.js", "text/javascript; charset=utf-8", console_activity_js),

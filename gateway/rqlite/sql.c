@@ -95,7 +95,7 @@ void api_sql(struct http_exchange *x, const struct params *p)
 {
     struct json_statements statements;
     const char **sql;
-    char(*errors)[DB_SYNTAX_ERR_MAX];
+    char (*errors)[DB_SYNTAX_ERR_MAX];
     struct api_call *a;
 
     if (x->request.method == HTTP_GET) {

@@ -29,7 +29,7 @@
 /* What glibc has under its 64-bit names is the same on the machines we run on. */
 #define REAL(type, name, ...)                                                            \
     static type (*real)(__VA_ARGS__);                                                    \
-    if (!real) real = (type(*)(__VA_ARGS__))dlsym(RTLD_NEXT, name)
+    if (!real) real = (type (*)(__VA_ARGS__))dlsym(RTLD_NEXT, name)
 
 enum { HANGS = -1, LOOK_US = 5000 };
 
@@ -54,7 +54,8 @@ static int fault_now(const char *operation, const char *path)
     fd = real_open(control, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return 0;
     static ssize_t (*real_read)(int, void *, size_t);
-    if (!real_read) real_read = (ssize_t(*)(int, void *, size_t))dlsym(RTLD_NEXT, "read");
+    if (!real_read)
+        real_read = (ssize_t (*)(int, void *, size_t))dlsym(RTLD_NEXT, "read");
     n = real_read(fd, line, sizeof line - 1);
     close(fd);
     if (n <= 0) return 0;

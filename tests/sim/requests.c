@@ -159,8 +159,8 @@ void requests_change_user(struct host *h, const char *name, const char *record)
 
 void requests_chaos(struct host *h)
 {
-    static void (*const kinds[])(struct host * h) = {ready,    ready, status,   status,
-                                                     snapshot, reap,  step_down};
+    static void (*const kinds[])(struct host *h) = {ready,    ready, status,   status,
+                                                    snapshot, reap,  step_down};
 
     kinds[sim_below(h->w, sizeof kinds / sizeof kinds[0])](h);
     lanes_look(h->node->loop); /* some ask in a box that the wal lane may answer, too */

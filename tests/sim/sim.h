@@ -194,7 +194,7 @@ struct host {
     struct { /* not yet synced; owned */
         uint64_t ticket;
         struct durable then;
-    } * writes;
+    } *writes;
     size_t n_writes, cap_writes;
     bool told; /* to campaign, by the message being stepped */
     char leader[RAFT_ID_MAX + 1];

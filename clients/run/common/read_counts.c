@@ -11,7 +11,7 @@ static const char MAGIC[] = "rqlite-run reads 1";
 static struct read_counts {
     char magic[sizeof MAGIC]; /* the ID may be reused after the run */
     _Atomic uint64_t by_route[READ_ROUTES];
-} * counts;
+} *counts;
 
 static struct read_counts *read_counts_map(int id)
 {

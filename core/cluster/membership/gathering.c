@@ -23,7 +23,7 @@ struct gathering {
         bool told;           /* in this round, that we are there */
         uint64_t promised;   /* in this round, to help us with this cluster alone */
         uint64_t founds, founds_ms; /* what we have promised it, and when; 0 = nothing */
-    } * heard;                      /* owned */
+    } *heard;                       /* owned */
     size_t n_heard;
     bool closed;
 };

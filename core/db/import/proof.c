@@ -209,7 +209,7 @@ bool proof_is_index(const char *table)
 int proof_sum_behind(struct db_conn *c, const char *table, uint64_t *sum)
 {
     const char *kind = strrchr(table, '_');
-    uint64_t (*of_row)(sqlite3_stmt * s) =
+    uint64_t (*of_row)(sqlite3_stmt *s) =
         sqlite3_stricmp(kind, "_content") == 0 ? proof_hash_content
         : sqlite3_stricmp(kind, "_rowid") == 0 ? proof_hash_rowid
         : sqlite3_stricmp(kind, "_config") == 0

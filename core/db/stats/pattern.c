@@ -133,10 +133,10 @@ static const char *pattern_skip_list(const char *at, const char *end,
 
 static const char *pattern_skip_parentheses(const char *at, const char *end)
 {
-    static const bool special[256] = {
-        [0] = true,   ['('] = true, [')'] = true, ['\''] = true,
-        ['"'] = true, ['`'] = true, ['['] = true, ['-'] = true,
-        ['/'] = true, ['$'] = true, ['@'] = true, [':'] = true};
+    static const bool special[256] = {[0] = true,    ['('] = true, [')'] = true,
+                                      ['\''] = true, ['"'] = true, ['`'] = true,
+                                      ['['] = true,  ['-'] = true, ['/'] = true,
+                                      ['$'] = true,  ['@'] = true, [':'] = true};
 
     for (size_t depth = 0;;) {
         while (!special[(uint8_t)*at]) at++;

@@ -24,7 +24,7 @@ struct temp_sums {
     const sqlite3_io_methods *raw; /* its xRead */
     struct temp_block {
         uint32_t crc, len; /* len 0: nothing is known */
-    } * blocks;            /* owned */
+    } *blocks;             /* owned */
     size_t n;
 };
 

@@ -29,7 +29,7 @@ struct clocks {
         int64_t ahead_ns;  /* of our monotonic clock, by the latest good message */
         uint64_t heard_ms; /* when that came */
         uint64_t shown_ns; /* what the clock showed in the latest message, good or not */
-    } * heard;             /* owned */
+    } *heard;              /* owned */
     size_t n;
     int64_t lo_ns, hi_ns; /* the clocks in the middle, ahead of our monotonic one */
     size_t only; /* 1 + its place in heard, if no other voter's is known; else 0 */

@@ -13,8 +13,9 @@ static void lock_queue_move(struct lock_owner *o, enum lock_state to)
 {
     static const bool allowed[LOCK_STATES][LOCK_STATES] = {
         [LOCK_IDLE] = {[LOCK_IDLE] = true, [LOCK_RUNNING] = true, [LOCK_ABORTED] = true},
-        [LOCK_RUNNING] =
-            {[LOCK_IDLE] = true, [LOCK_WAITING] = true, [LOCK_ABORTED] = true},
+        [LOCK_RUNNING] = {[LOCK_IDLE] = true,
+                          [LOCK_WAITING] = true,
+                          [LOCK_ABORTED] = true},
         [LOCK_WAITING] = {[LOCK_IDLE] = true}};
 
     CHECK(allowed[o->state][to]);

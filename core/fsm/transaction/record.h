@@ -20,7 +20,7 @@ struct record { /* all zeros: empty */
     /* Where the latest templates are in fields, by index. An older one is recorded again. */
     struct record_template {
         size_t offset, len;
-    } * recent; /* owned; a ring of RECORD_TEMPLATES */
+    } *recent; /* owned; a ring of RECORD_TEMPLATES */
 };
 
 struct record_mark {

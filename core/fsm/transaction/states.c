@@ -27,8 +27,9 @@ void transaction_set_kind(struct transaction *t, enum tx_kind kind)
 static void transaction_move_lease(struct transaction *t, enum tx_lease to)
 {
     static const bool allowed[TX_LEASES][TX_LEASES] = {
-        [TX_LEASE_NONE] =
-            {[TX_LEASE_HELD] = true, [TX_LEASE_LATE] = true, [TX_LEASE_FORGONE] = true},
+        [TX_LEASE_NONE] = {[TX_LEASE_HELD] = true,
+                           [TX_LEASE_LATE] = true,
+                           [TX_LEASE_FORGONE] = true},
         [TX_LEASE_HELD] = {[TX_LEASE_NONE] = true},
         [TX_LEASE_LATE] = {[TX_LEASE_NONE] = true},
         [TX_LEASE_FORGONE] = {[TX_LEASE_LATE] = true}};

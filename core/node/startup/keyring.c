@@ -59,7 +59,7 @@ struct keyring {
         char id[RAFT_ID_MAX + 1];
         uint8_t key[SEAL_KEY_BYTES];
         uint64_t secret_id; /* that it has shown there; 0 = none since ours is another */
-    } * met;                /* owned */
+    } *met;                 /* owned */
     size_t n_met;
 };
 

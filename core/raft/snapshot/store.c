@@ -305,7 +305,7 @@ struct scan {
     struct names {
         char name[FILE_NAME_MAX];
         enum kind kind;
-    } * found;
+    } *found;
     size_t n, cap;
     bool failed;
 };

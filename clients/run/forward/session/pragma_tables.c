@@ -123,13 +123,16 @@ static int pragma_tables_read_version(sqlite3_vtab_cursor *cursor, sqlite3_conte
 }
 
 #define MODULE(is_done, read)                                                            \
-    {                                                                                    \
-        .xConnect = pragma_tables_connect, .xBestIndex = pragma_tables_plan,             \
-        .xDisconnect = pragma_tables_disconnect, .xOpen = pragma_tables_open,            \
-        .xClose = pragma_tables_close, .xFilter = pragma_tables_rewind,                  \
-        .xNext = pragma_tables_next, .xRowid = pragma_tables_rowid, .xEof = (is_done),   \
-        .xColumn = (read)                                                                \
-    }
+    {.xConnect = pragma_tables_connect,                                                  \
+     .xBestIndex = pragma_tables_plan,                                                   \
+     .xDisconnect = pragma_tables_disconnect,                                            \
+     .xOpen = pragma_tables_open,                                                        \
+     .xClose = pragma_tables_close,                                                      \
+     .xFilter = pragma_tables_rewind,                                                    \
+     .xNext = pragma_tables_next,                                                        \
+     .xRowid = pragma_tables_rowid,                                                      \
+     .xEof = (is_done),                                                                  \
+     .xColumn = (read)}
 
 int pragma_tables_register(struct session *s)
 {

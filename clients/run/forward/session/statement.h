@@ -23,7 +23,7 @@ struct statement {
     struct cell {
         struct value value;
         sqlite3_value *converted; /* made on demand */
-    } * row;
+    } *row;
     int row_capacity;
     int n_cells;            /* 0 without a current row */
     uint64_t checked_names; /* digest of the server's column names */

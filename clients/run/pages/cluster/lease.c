@@ -91,8 +91,7 @@ bool lease_pause(struct lease *lease, uint64_t ms, const bool *stop)
 
     pthread_mutex_lock(&lease->mutex);
     while (!*stop && !lease->is_lost &&
-           !pthread_cond_timedwait(&lease->changed, &lease->mutex, &until))
-        ;
+           !pthread_cond_timedwait(&lease->changed, &lease->mutex, &until));
     bool goes_on = !*stop && !lease->is_lost;
 
     pthread_mutex_unlock(&lease->mutex);

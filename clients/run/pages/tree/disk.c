@@ -52,7 +52,7 @@ enum err disk_create(struct mirror *m, struct tree_node *directory, const char *
 {
     int fd = tree_open(m->tree, directory, O_PATH);
     bool failed = fd < 0 || (type == ENTRY_DIRECTORY ? mkdirat(fd, name, 0700)
-                             : type == ENTRY_LINK    ? symlinkat(entry->text, fd, name)
+                             : type == ENTRY_LINK ? symlinkat(entry->text, fd, name)
                                                   : mknodat(fd, name, S_IFREG | 0600, 0));
 
     if (disk_finish(m, directory, fd, failed, "write in", why)) return why->code;

@@ -20,14 +20,14 @@
     {                                                                                    \
         NULL,                                                                            \
         {                                                                                \
-            .type = DB_TEXT, .u.s = {(t), sizeof(t) - 1 }                                \
+            .type = DB_TEXT, .u.s = {(t), sizeof(t) - 1}                                 \
         }                                                                                \
     }
 #define BLOB(t)                                                                          \
     {                                                                                    \
         NULL,                                                                            \
         {                                                                                \
-            .type = DB_BLOB, .u.s = {(t), sizeof(t) - 1 }                                \
+            .type = DB_BLOB, .u.s = {(t), sizeof(t) - 1}                                 \
         }                                                                                \
     }
 #define REAL(v)                                                                          \
@@ -246,7 +246,7 @@ static void many_may_have_names(void **state)
     enum { N = 16000 };
     struct fixture *f = *state;
     struct db_param *p = calloc(N + 1, sizeof *p);
-    char(*names)[16] = calloc(N + 1, sizeof *names);
+    char (*names)[16] = calloc(N + 1, sizeof *names);
     struct buf sql;
 
     buf_init(&sql, 0);

@@ -95,7 +95,8 @@ static void expire_at_every_check(struct fixture *f, const char *sql, const char
         (void)snprintf(text, sizeof text, "/* %" PRIu64 " */ %s", ticks, sql);
         result = run(f, text, ticks);
     } while (strstr(result, TIMED_OUT));
-    if (!strstr(result, rows)) fail_msg("%s\nat check %" PRIu64 ": %s", sql, ticks, result);
+    if (!strstr(result, rows))
+        fail_msg("%s\nat check %" PRIu64 ": %s", sql, ticks, result);
     assert_true(ticks > 1);
     assert_text(run(f, CHECKSUM, 0), before);
     assert_text(run(f, "PRAGMA integrity_check", 0), "(integrity_check) ['ok']");
@@ -114,7 +115,8 @@ static void test_timeout_in_an_allocation_keeps_the_transaction(void **state)
         *state, COUNT(500) "SELECT sum(length(json_array(i, v))) FROM n, t WHERE id = 1",
         "[3392]");
     expire_at_every_check(
-        *state, COUNT(500) "SELECT count(*) FROM n, json_tree('[1, {\"a\": ' || i || '}]')",
+        *state,
+        COUNT(500) "SELECT count(*) FROM n, json_tree('[1, {\"a\": ' || i || '}]')",
         "[2000]");
     expire_at_every_check(*state, "SELECT count(DISTINCT v || id) FROM t", "[200]");
     expire_at_every_check(*state, "SELECT id FROM t ORDER BY v || id LIMIT 1", "[20]");

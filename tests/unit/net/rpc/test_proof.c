@@ -115,8 +115,8 @@ static void members_know_each_other(void **state)
     open_with(&w, &here, &there);
     assert_int_equal(call_on(&w, w.channel).why.code, ERR_OK);
     assert_int_equal(seen, NET_MEMBER);
-    for (int class = NET_RAFT; class <= NET_BULK; class ++) {
-        ch = to_member(&w, (enum net_class) class);
+    for (int class = NET_RAFT; class <= NET_BULK; class++) {
+        ch = to_member(&w, (enum net_class)class);
         seen = NET_STRANGER;
         assert_int_equal(call_on(&w, ch).why.code, ERR_OK);
         assert_int_equal(seen, NET_MEMBER);
@@ -343,8 +343,8 @@ static void who_does_not_prove_what_it_could_is_a_stranger(void **state)
     keys_init(&here, "a key");
     keys_init(&there, "a key");
     open_with(&w, &here, &there);
-    for (int class = NET_RAFT; class <= NET_BULK; class ++) {
-        speak_as(&w, &s, NULL, (enum net_class) class);
+    for (int class = NET_RAFT; class <= NET_BULK; class++) {
+        speak_as(&w, &s, NULL, (enum net_class)class);
         len =
             plain_frame(bytes, false, (struct frame){.kind = FRAME_PING}, "pingpong", 8);
         len += plain_frame(bytes + len, false, (struct frame){.kind = FRAME_PROOF},

@@ -116,10 +116,7 @@ static struct transition expected_transition(const struct world *w,
                                              const struct repair_event *e)
 {
 #define ROW(condition, next, action)                                                     \
-    if (condition) return (struct transition)                                            \
-        {                                                                                \
-            next, action                                                                 \
-        }
+    if (condition) return (struct transition){next, action}
 #define ON(event) (e->kind == REPAIR_ON_##event)
 #define IN(name)  (phase == REPAIR_##name)
     const bool fault = is_fault(phase, e), rechecks = IN(RECHECK_DUE) || IN(RECHECKING);

@@ -883,7 +883,7 @@ static void a_node_recovers_from_a_log_that_ends_within_a_load(void **state)
     one_up(&o);
     must_execute(&o, "CREATE TABLE t(id)");
     chunk.load = 5;
-    chunk.data.data = (uint8_t *)(uintptr_t) "SQLite";
+    chunk.data.data = (uint8_t *)(uintptr_t)"SQLite";
     chunk.data.len = 6;
     propose_as(&o, a, &chunk.base, COMMAND_LOAD);
     assert_int_equal(asked_wait(a), ERR_OK);

@@ -866,7 +866,7 @@ static void sim_free(struct sim *w)
 /* The last things every machine did: what the person who replays the seed wants first. */
 static void sim_print_traces(const struct sim *w, size_t lines)
 {
-    char(*text)[120] = calloc(lines, sizeof *text);
+    char (*text)[120] = calloc(lines, sizeof *text);
 
     sim_must(text != NULL);
     for (int i = 0; i < SIM_NODES; i++) {
