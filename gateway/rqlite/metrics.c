@@ -37,7 +37,7 @@ static const struct figure figures[] = {
     {"store.figures.split", "rqlite_replica_split", PROM_GAUGE, "1 on a leader whose voters have diverged with no majority in agreement."},
     {"store.skipped_entries", "rqlite_raft_skipped_entries", PROM_GAUGE, "Log entries that were permanently skipped."},
 
-    {"store.health.voters", "rqlite_cluster_voters", PROM_GAUGE, "Voters in the cluster. This and the next six are absent without a leader."},
+    {"store.health.voters", "rqlite_cluster_voters", PROM_GAUGE, "Voters in the cluster. Without a leader, the counts of voters and members are absent."},
     {"store.health.spare_voters", "rqlite_cluster_spare_voters", PROM_GAUGE, "How many more voters can fail before writes stop."},
     {"store.health.missing_voters", "rqlite_cluster_missing_voters", PROM_GAUGE, "Voters that do not respond to the leader, or whose disk hangs."},
     {"store.health.full_voters", "rqlite_cluster_full_voters", PROM_GAUGE, "Voters whose disk or memory is full."},
