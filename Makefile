@@ -2,7 +2,7 @@
 # `make help` lists the rest.  Everything made goes below build/.
 
 # tests/e2e/deploy/test_version.py checks the files that need a literal copy.
-VERSION  := v2.0.0
+VERSION  := v3.0.0
 VARIANT  ?= release
 BUILD    := build/$(VARIANT)
 GEN      := build/gen

@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: rqlited HTTP API
-  version: 2.0.0
+  version: 3.0.0
   description: See http-api.md for details. x-permissions lists what a user needs when authentication is enabled.
   license: {name: MIT, identifier: MIT}
 servers:

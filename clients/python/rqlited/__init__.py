@@ -21,7 +21,7 @@ from .errors import (
     TransactionConflict, Unavailable,
 )
 
-__version__ = "2.0.0"
+__version__ = "3.0.0"
 
 apilevel = "2.0"
 paramstyle = "qmark"
