@@ -1,6 +1,6 @@
 # Prometheus alert rules for the metrics of `rqlite-run --http`. Scrape every launcher of an application.
 # Do not put "rqlite" in that job's name: alerts.yml would take it for a cluster.
-# Runbook: docs/rqlite-run/status.md#alerts
+# Runbook: docs/rqlite-run/troubleshooting.md#alerts
 groups:
   - name: rqlite-run
     rules:
@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot replicate changes of {{ $labels.application }}."
-      # The label `problem` is a row of docs/rqlite-run/status.md#problems.
+      # The label `problem` is a row of clients/run/README.md#problems.
       - alert: RqliteRunFailure
         expr: rqlite_run_problem{level="failure"} == 1
         for: 30s

@@ -1,4 +1,4 @@
-# The names are those of rqlite's chart.  What is different stands in deploy/README.md.
+# The names are those of rqlite's chart.  What is different stands in deploy/kubernetes.md.
 
 nameOverride: null
 fullnameOverride: null
@@ -11,7 +11,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Voters: 1, 3 or 5.  Raising it restarts no pod.  Before you lower it, read "Scaling" in deploy/README.md.
+# Voters: 1, 3 or 5.  Raising it restarts no pod.  Before you lower it, read "Scaling" in deploy/kubernetes.md.
 replicaCount: 1
 
 # Only to recover from a lost majority: see "Lost quorum" there.  The numbers of the pods that still have their data, such as [2];

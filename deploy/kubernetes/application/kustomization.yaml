@@ -1,3 +1,3 @@
-# An unmodified SQLite application with a standby. See "SQLite applications" in deploy/README.md.
+# An unmodified SQLite application with a standby. See "SQLite applications" in deploy/kubernetes.md.
 resources:
   - application.yaml

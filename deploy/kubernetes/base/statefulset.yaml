@@ -6,7 +6,7 @@ metadata:
     app: rqlite
 spec:
   serviceName: rqlite-svc-internal
-  replicas: 3 # before you lower it, read "Scaling" in deploy/README.md
+  replicas: 3 # before you lower it, read "Scaling" in deploy/kubernetes.md
   podManagementPolicy: Parallel # no pod is ready before a majority is there
   selector:
     matchLabels:

@@ -35,7 +35,7 @@ def leader(kube):
 
 
 def scale_down(kube, statefulset, replicas):
-    """As deploy/README.md says: the members go first, then their pods."""
+    """As deploy/kubernetes.md says: the members go first, then their pods."""
     first = kube[statefulset + "-0"]
     for pod in sorted((p for p in kube.pods.values() if p.set == statefulset and p.ordinal >= replicas), key=lambda p: -p.ordinal):
         def removed(pod=pod):  # an election on a busy machine may come between, and take the answer with it

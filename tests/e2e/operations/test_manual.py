@@ -108,7 +108,7 @@ def test_the_metrics_page_lists_what_a_node_exports(node):
 
 
 def test_what_messages_and_alerts_cite_exists():
-    cited = """operations#alerts internals/sqlite reference/backup-config rqlite-run/status#alerts rqlite-run/status#problems
+    cited = """operations#alerts internals/sqlite reference/backup-config rqlite-run/troubleshooting#alerts
         guides/authentication#changing-a-password guides/runbooks/out-of-space guides/runbooks/quorum-loss#returning-to-the-old-cluster
         guides/sizing guides/older-releases#from-a-development-build"""
     for target in cited.split():

@@ -36,8 +36,9 @@ def table(site):
 
 
 def test_the_manual_lists_each_problem_with_its_level(site):
-    manual = Path(ROOT, "docs/rqlite-run/status.md").read_text()
-    assert re.findall(r"^\| `(\w+)` \| (failure|warning) \|", manual, re.MULTILINE) == table(site) != []
+    problems = Path(ROOT, "clients/run/README.md").read_text().split("\n### Problems\n")[1]
+    assert re.findall(r"^\| `(\w+)` \| (failure|warning) \|", problems, re.MULTILINE) == table(site) != []
+    manual = Path(ROOT, "docs/rqlite-run/troubleshooting.md").read_text()
     for alert in re.findall(r"alert: (\w+)", Path(ROOT, "deploy/grafana/application-alerts.yml").read_text()):
         assert f"| `{alert}` |" in manual
 

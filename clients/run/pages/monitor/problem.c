@@ -9,7 +9,7 @@
 #include "clients/run/pages/report.h"
 #include "core/base/clock.h"
 
-/* A test compares this with docs/rqlite-run/status.md. Released names never change. */
+/* A test compares this with clients/run/README.md. Released names never change. */
 const struct problem_type problem_types[PROBLEMS] = {
     [PROBLEM_OWNER_DISK_FULL] =
         {"owner_disk_full", PROBLEM_FAILURE, SCOPE_HOST,
