@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """Benchmarks. The default mode compares this build with PostgreSQL and sqlite3.
 
-    make bench                       the whole comparison; about 30 minutes
-    make bench ARGS="--only 'app-*'" applications in Go and Python; about 14 minutes
-    make bench ARGS="--only 'avoidable-*' --on-disk --rqlite BINARY --baseline BINARY"  see compare/avoidable.py; about eight minutes
+    make bench                       the whole comparison; about 40 minutes
+    make bench ARGS="--only 'app-*'" applications in Go and Python; about 20 minutes
+    make bench ARGS="--only 'avoidable-*' --on-disk --rqlite BINARY --baseline BINARY"  see compare/avoidable.py; about ten minutes
     make bench ARGS="--only insert-1,select-64 --rounds 9"
 
 The other modes measure this build beside the machine's limits.

@@ -37,14 +37,14 @@ def draw(rows: list[Row], path: str) -> None:
     shown = [row for row in rows if row.group == group]
     # The same results give the same file.
     rcParams.update({"font.size": 10, "svg.hashsalt": "rqlited"})
-    figure = Figure(figsize=(9, 0.55 * len(shown) + 1.2))
+    figure = Figure(figsize=(9, 0.55 * len(shown) + 1.4))
     margin = 1 / figure.get_figheight()  # one inch
-    figure.subplots_adjust(left=0.23, right=0.99, top=1 - 0.75 * margin, bottom=0.45 * margin, wspace=0.05)
+    figure.subplots_adjust(left=0.23, right=0.99, top=1 - 0.75 * margin, bottom=0.65 * margin, wspace=0.05)
     for axes, clients in zip(figure.subplots(1, 2, sharex=True, sharey=True), dict.fromkeys(row.clients for row in shown), strict=False):
         panel(axes, [row for row in shown if row.clients == clients])
     figure.suptitle(f"Operations per second ({group}). Each workload is scaled to PostgreSQL's rate.", fontsize=11)
     figure.legend([Patch(color=color) for color in COLORS.values()], [system.strip("`") for system in COLORS],
-                  loc="lower center", ncol=len(COLORS), frameon=False)
+                  loc="lower center", ncol=3, frameon=False)
     figure.savefig(path, metadata={"Date": None})
 
 
