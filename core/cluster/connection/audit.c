@@ -403,6 +403,18 @@ static uint64_t audit_count_rows(struct audit *a, const struct audit_call *c)
     return rows;
 }
 
+/* A connection has classified its statements, so its SQL need not be read again. */
+static bool audit_may_change_schema(const struct audit_call *c)
+{
+    if (!c->run || c->failed) return true;
+    for (size_t i = 0; i < c->run->n_steps; i++) {
+        const enum sql_verb verb = connection_verb(c->run, i);
+
+        if (verb >= SQL_CREATE && verb <= SQL_ALTER) return true;
+    }
+    return false;
+}
+
 static void audit_writes(struct audit *a, const struct audit_call *c)
 {
     const uint64_t rows = audit_count_rows(a, c), tx = c->tx_before,
@@ -413,7 +425,8 @@ static void audit_writes(struct audit *a, const struct audit_call *c)
                                    (c->summary.changed > SUMMARY_MANY_ROWS ||
                                     rows - c->summary.changed <= SUMMARY_MANY_ROWS)};
 
-    if (c->may_have_written || is_named) audit_survey(&s);
+    if (is_named || (c->may_have_written && (s.is_large || audit_may_change_schema(c))))
+        audit_survey(&s);
     if (s.changes.len > 0 && c->may_have_written &&
         (!index || c->outcome || c->tx_after ||
          atomic_exchange(&a->indexes[index % AUDIT_SLOTS], index) != index)) {
