@@ -269,6 +269,10 @@ static bool client_rewind_body(struct exchange *x)
 /* libcurl sends the body anew after a redirect: always from the start. */
 static int client_on_seek(void *arg, curl_off_t offset, int origin)
 {
+    const struct exchange *x = arg;
+
+    /* Not for a redirect: libcurl would repeat the request without our knowing. */
+    if (x->request->tells && x->headers.len == 0) return CURL_SEEKFUNC_FAIL;
     return offset == 0 && origin == SEEK_SET && client_rewind_body(arg)
                ? CURL_SEEKFUNC_OK
                : CURL_SEEKFUNC_FAIL;
@@ -394,8 +398,10 @@ static enum err client_set_request(struct exchange *x, const char *url,
     if (e || !client_rewind_body(x)) return e ? e : why_errno(why, "seek");
     curl_easy_setopt(easy, CURLOPT_URL, url);
     /* What finds an old connection dead is sent again by libcurl itself. */
-    if (!client_may_repeat(x->client, request) || request->tells)
+    if (!client_may_repeat(x->client, request))
         curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
+    /* client_on_seek() prevents that. A recently used connection is rarely dead. */
+    if (request->tells) curl_easy_setopt(easy, CURLOPT_MAXAGE_CONN, 1L);
     if (request->body.type) {
         *headers = client_headers_of(x->client, request);
         if (!*headers) return why_set(why, ERR_NOMEM, "out of memory");
@@ -674,6 +680,7 @@ static enum err client_explain(struct exchange *x, CURLcode code, struct why *wh
         return why_set(why, ERR_UNREACHABLE, "request timed out");
     case CURLE_COULDNT_RESOLVE_HOST: return why_set(why, ERR_UNREACHABLE, "no such host");
     case CURLE_GOT_NOTHING:
+    case CURLE_SEND_FAIL_REWIND: /* see client_on_seek() */
         return why_set(why, ERR_UNREACHABLE, "connection closed without a response");
     case CURLE_UNSUPPORTED_PROTOCOL: /* "HTTP/0.9": an answer without a head */
         return why_set(why, ERR_UNREACHABLE,

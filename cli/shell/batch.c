@@ -133,6 +133,10 @@ static bool batch_send_whole(struct session *s)
     if (reply.status == 413)
         session_fail(s, "the transaction is too large for one request: load so much from "
                         "a SQLite file, with .restore");
+    if (failed &&
+        strstr((const char *)reply.body.data, "ATTACH in a transaction of several"))
+        session_fail(s, "ATTACH cannot be combined with TEMP objects: drop them before "
+                        "it, or create those tables in the attached database");
     if (!ok)
         batch_report(s, list, atomic, failed,
                      !failed && batch_is_in_doubt(s, &reply, loads));
@@ -159,6 +163,7 @@ void batch_drop(struct session *s)
 static bool batch_send(struct session *s, bool whole)
 {
     struct sqltext_list list = batch_list(&s->batch);
+    const bool vacuums = s->batch.vacuums;
     bool ok = s->live.state <= LIVE_OPEN;
 
     for (const char *sql; ok && s->warned && (sql = sqltext_pop(&list));)
@@ -169,6 +174,7 @@ static bool batch_send(struct session *s, bool whole)
         ok = whole ? batch_send_whole(s) : live_send_list(s, batch_list(&s->batch));
         batch_clear(&s->batch);
     }
+    if (ok && vacuums) ok = session_sql(s, "VACUUM", false) == SESSION_SQL_DONE;
     if (!ok) session_stop(s);
     return ok;
 }
@@ -183,8 +189,7 @@ bool batch_is_tied(const struct session *s)
     const struct batch *b = &s->batch;
 
     if (!batch_is_script(b)) return false;
-    return b->n_attached > 0 || s->live.state != LIVE_NONE ||
-           (b->attaches && leftover_temp(batch_list(b)));
+    return b->n_attached > 0 || s->live.state != LIVE_NONE;
 }
 
 bool batch_wants(const struct session *s, const char *sql)
@@ -204,16 +209,33 @@ static enum session_sql batch_refuse(struct session *s, const char *why)
     return SESSION_SQL_FAILED;
 }
 
-/* DETACH and VACUUM cannot run in an atomic request. Its end detaches, and no statement can tell
- * whether VACUUM has run. Returns true if the statement is skipped. */
-static bool batch_skips(struct batch *b, const char *sql)
+/* Is it the DETACH of a database that the queue attaches? */
+static bool batch_detaches(const struct batch *b, const char *sql)
 {
-    if (sqltext_skip(&sql, "VACUUM")) return sqltext_is_over(sql);
+    struct sqltext_list list = batch_list(b);
+
     if (b->n_attached == 0 || !sqltext_skip(&sql, "DETACH")) return false;
     (void)sqltext_skip(&sql, "DATABASE");
-    if (!sqltext_is_name(sqltext_next(&sql)) || !sqltext_is_over(sql)) return false;
-    b->n_attached--;
-    return true;
+    const struct sqltext_word name = sqltext_next(&sql);
+
+    if (!sqltext_is_name(name) || !sqltext_is_over(sql)) return false;
+    for (const char *at; (at = sqltext_pop(&list));) {
+        struct sqltext_word last = {};
+
+        if (!sqltext_skip(&at, "ATTACH")) continue;
+        while (!sqltext_is_over(at)) last = sqltext_next(&at);
+        if (sqltext_same(last, name)) return true;
+    }
+    return false;
+}
+
+/* DETACH cannot run in an atomic request, whose end detaches all databases. */
+static enum session_sql batch_detach(struct session *s)
+{
+    struct batch *b = &s->batch;
+
+    b->awaits_detach = --b->n_attached > 0;
+    return b->awaits_detach || batch_flush(s) ? SESSION_SQL_DONE : SESSION_SQL_FAILED;
 }
 
 static enum session_sql batch_append(struct session *s, const char *sql)
@@ -248,6 +270,10 @@ enum session_sql batch_add(struct session *s, const char *sql)
     const char *at = sql;
 
     if (turn == TRANSACTION_NESTED) return batch_refuse(s, LIVE_NESTED);
+    if (!is_open && batch_detaches(b, sql)) return batch_detach(s);
+    if (b->awaits_detach)
+        return batch_refuse(s, "attached databases end together: put their DETACH "
+                               "statements next to each other");
     if (sqltext_skip(&at, "ATTACH")) {
         if (s->once || (is_open && !b->has_begin && !b->attaches))
             return batch_refuse(s,
@@ -256,10 +282,20 @@ enum session_sql batch_add(struct session *s, const char *sql)
         b->attaches = true;
         b->n_attached++;
     }
+    /* The write would commit before the rows are in the file. */
+    if (b->attaches && s->output != stdout && sqlkind_may_write(sql) &&
+        (b->has_rows || sqlkind_gives_rows(sql)))
+        return batch_refuse(s, "a write cannot follow an export to a file while a "
+                               "database is attached: put it after DETACH");
     b->edits_schema = b->edits_schema || (!is_open && dumped_sets_schema(sql, true));
     if (!batch_is_script(b) && turn >= TRANSACTION_COMMIT)
         return batch_end_transaction(s, sql, turn == TRANSACTION_COMMIT);
-    if (batch_is_script(b) && !is_open && batch_skips(b, sql)) return SESSION_SQL_DONE;
+    at = sql;
+    if (batch_is_script(b) && !is_open && sqltext_skip(&at, "VACUUM") &&
+        sqltext_is_over(at)) {
+        b->vacuums = true;
+        return SESSION_SQL_DONE;
+    }
     if (b->n == 0) b->has_begin = turn == TRANSACTION_BEGIN && transaction_is_plain(sql);
     enum session_sql outcome = batch_append(s, sql);
 

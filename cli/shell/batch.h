@@ -7,7 +7,7 @@
  * or be lost in a failover. Otherwise its parts go to the open transaction (live.h).
  *
  * Two things last only for one request, so their statements queue up outside a transaction too:
- * an attached database, and PRAGMA writable_schema, which only a load understands.
+ * an attached database, up to DETACH, and PRAGMA writable_schema, which only a load understands.
  *
  * The queue has no bound of its own, because the server accepts more in one request than in an
  * open transaction. Any failure stops the script.

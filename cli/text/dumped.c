@@ -113,15 +113,27 @@ bool dumped_sets_schema(const char *sql, bool on)
     return on;
 }
 
+/* A dump only adds rows, and gives their values. */
+static bool dumped_is_migration(const char *sql)
+{
+    if (sqltext_skip(&sql, "INSERT"))
+        return strcasestr(sql, "last_insert_rowid") &&
+               sqltext_has(sql, "last_insert_rowid");
+    if (sqltext_skip(&sql, "DELETE"))
+        return sqltext_skip(&sql, "FROM") && !dumped_take_counters(&sql);
+    return sqltext_skip(&sql, "UPDATE") && !dumped_take_counters(&sql);
+}
+
 bool dumped_needs_load(struct sqltext_list list)
 {
-    bool creates = false, counts = false;
+    bool creates = false, counts = false, migrates = false;
 
     if (dumped_makes_behind(list)) return true;
     for (const char *sql; (sql = sqltext_pop(&list));) {
         if (dumped_inserts_infinite(sql) || dumped_sets_schema(sql, true)) return true;
         counts |= dumped_empties_counters(sql);
+        migrates |= dumped_is_migration(sql);
         creates |= sqltext_skip(&sql, "CREATE");
     }
-    return creates && counts;
+    return creates && counts && !migrates;
 }

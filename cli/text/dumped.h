@@ -10,7 +10,7 @@
 #include "cli/text/sqltext.h"
 
 /* Does it edit the schema table, fill shadow tables, write Inf for a number, or reset the
- * counters of the tables that it creates? */
+ * counters of the tables that it creates and only fills? */
 bool dumped_needs_load(struct sqltext_list list);
 
 /* Does it set PRAGMA writable_schema to this value? */

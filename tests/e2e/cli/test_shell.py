@@ -136,6 +136,7 @@ class Request:
         if typed:  # as has every write at a terminal this
             self.path = re.sub(r"\?timings$|(?<=\?)timings&|&timings", "", self.path)
         self.headers = handler.headers
+        self.port = handler.client_address[1]
         self.body = body
 
 

@@ -105,6 +105,61 @@ def test_an_error_after_attach_undoes_the_script(table: Any) -> None:  # noqa: F
     assert (status, table.count()) == (1, 3) and "one transaction from here on: ATTACH" in out
 
 
+ATTACH = "ATTACH ':memory:' AS m; CREATE TABLE m.k AS SELECT a FROM t;"
+SECOND = "ATTACH ':memory:' AS n;"
+
+
+@pytest.mark.parametrize("statements, error", [
+    (["DETACH m;", "INSERT INTO k VALUES(1);"], "no such table: k"),
+    (["DETACH other;"], "no such database: other"),
+    ([SECOND, "DETACH m;", "INSERT INTO k VALUES(1);"], "next to each other"),
+    (["CREATE TEMP TABLE j(a);", "DETACH m;"], "cannot be combined with TEMP objects"),
+    (["DETACH m;", ATTACH, SECOND, "DETACH [M];", "DETACH n;", "CREATE TEMP TABLE j(a);"], None)],
+    ids=["detached", "unknown", "one-of-two", "temp", "again"])
+def test_detach_takes_effect_or_is_an_error(table: Any, statements: list[str], error: str | None) -> None:  # noqa: F811
+    status, out = script(table, lines(ATTACH, *statements))
+    assert (status == 1 and error in out) if error else status == 0, out
+
+
+@pytest.mark.parametrize("statements", [
+    ["SELECT * FROM k;", "DELETE FROM t;"], ["DELETE FROM t RETURNING *;"], ["SELECT * FROM k;", "DETACH m;", "DELETE FROM t;"]],
+    ids=["attached", "returning", "detached"])
+def test_a_failed_export_after_attach_deletes_nothing(table: Any, statements: list[str]) -> None:  # noqa: F811
+    status, out = script(table, lines(".output /dev/full", ATTACH, *statements))
+    assert (status, table.count()) == (1, 3), out
+
+
+@pytest.mark.parametrize("end", [["VACUUM;"], ["VACUUM;", "DETACH m;"], ["DETACH m;", "VACUUM;"]], ids=["attached", "before", "after"])
+def test_vacuum_after_attach_is_run(table: Any, end: list[str]) -> None:  # noqa: F811
+    assert script(table, lines("CREATE TABLE big AS SELECT zeroblob(100000);", "DROP TABLE big;", ATTACH, *end))[0] == 0
+    assert table.query("PRAGMA freelist_count") == [[0]]
+
+
+@pytest.mark.parametrize("change, value", [
+    ("INSERT INTO log VALUES(last_insert_rowid());", 7),
+    ("UPDATE a SET id = 8; INSERT INTO log VALUES(changes());", 1),
+    ("DELETE FROM a; INSERT INTO log VALUES(total_changes());", 2)], ids=["insert", "update", "delete"])
+def test_a_migration_that_resets_counters_is_not_taken_for_a_dump(server: Any, change: str, value: int) -> None:  # noqa: F811
+    text = lines("CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT);", "INSERT INTO a VALUES(7);",
+                 "BEGIN;", "CREATE TABLE log(x);", change, "DELETE FROM sqlite_sequence;", "COMMIT;")
+    assert script(server, text)[0] == 0
+    assert server.query("SELECT x, (SELECT count(*) FROM sqlite_sequence) FROM log") == [[value, 0]]
+
+
+@pytest.mark.parametrize("statement", ["INSERT INTO k VALUES(1);", "BEGIN; DELETE FROM t; COMMIT;"], ids=["temp", "transaction"])
+def test_a_script_reuses_its_socket_and_marks_each_retry(fake: Fake, statement: str) -> None:  # noqa: F811
+    seen = []
+
+    def respond(request: Any) -> Any:
+        seen.append(request)
+        return None if len(seen) == 20 else reported(has_temp=True)
+
+    node, other = with_connections(fake, respond), with_connections(fake, respond)
+    assert script(node, lines(*[statement] * 20), "-a", other.name)[0] == 0
+    assert [",retry" in request.path for request in seen] == [False] * 20 + [True]
+    assert len({request.port for request in seen}) < 20
+
+
 @pytest.mark.skipif(not shutil.which("sqlite3"), reason="needs sqlite3")
 def test_a_dump_of_sqlite3_restores_the_same_database(server: Any) -> None:  # noqa: F811
     source = ("CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT, r); INSERT INTO a VALUES(3, 9e999), (5, 0); DELETE FROM a WHERE id = 5;"
