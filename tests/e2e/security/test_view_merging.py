@@ -19,6 +19,7 @@ VIEWS = {
     "v_subquery": "SELECT * FROM (SELECT DISTINCT id, k, s FROM t WHERE k <> 7)",
     "v_outer": "SELECT id, t.k, s FROM t LEFT JOIN shown USING (k) WHERE shown.k IS NOT NULL",
     "v_union": "SELECT * FROM t WHERE k < 7 UNION ALL SELECT * FROM t WHERE k > 7",
+    "v_mixed": "SELECT * FROM mine WHERE id NOT IN (SELECT id FROM t WHERE k = 7)",
     "v_empty": "SELECT id, k, s FROM t, unfilled",
 }
 SCHEMA = [
@@ -43,7 +44,7 @@ JOINS = ["{v} a", "{v} a JOIN mine b ON b.id = a.id", "mine b JOIN {v} a ON a.id
 
 @pytest.fixture
 def user(cluster, tmp_path):
-    node = start(cluster, tmp_path, {"app": ["query:v_*", "query:mine", "execute:mine"]})
+    node = start(cluster, tmp_path, {"app": ["query:v_*", "query:mine*", "execute:mine"]})
     node.execute(*SCHEMA)
     return User(node, "app")
 
@@ -62,6 +63,48 @@ def test_the_error_of_a_list_does_not_depend_on_a_hidden_row(user):
     for view in VIEWS:
         errors = {user.result(f"SELECT 1 FROM {view} WHERE s = '{s}' AND +id IN (SELECT json('x') FROM mine)").get("error") for s in ("x", "absent")}
         assert len(errors) == 1, view
+
+
+@pytest.mark.parametrize("condition", ["+id IN (SELECT s FROM mine ORDER BY json('x'))", "+id IN (SELECT failing FROM mine_computed)"])
+def test_a_list_of_one_column_may_fail_too(user, condition):
+    user.node.execute("CREATE TABLE mine_computed AS SELECT 'x' AS x", "ALTER TABLE mine_computed ADD failing AS (json(x))")
+    for view in VIEWS:
+        assert len({user.result(f"SELECT 1 FROM {view} WHERE s = '{s}' AND {condition}").get("error") for s in ("x", "absent")}) == 1, view
+
+
+@pytest.mark.parametrize("body", ["SELECT max(id) AS x FROM t HAVING json('x')", "SELECT sum(9223372036854775807) AS x FROM t",
+                                  "SELECT DISTINCT id AS x FROM t ORDER BY json('x')"])
+def test_the_error_of_a_joined_view_does_not_depend_on_a_hidden_row(user, body):
+    user.node.execute("CREATE VIEW v_failing AS " + body)
+    for view in VIEWS:
+        sql = f"SELECT 1 FROM {view} a CROSS JOIN v_failing b WHERE s = ? AND b.x = a.id"
+        assert len({user.result([sql, s]).get("error") for s in ("x", "absent")}) == 1, view
+
+
+@pytest.mark.parametrize("body", ["SELECT s, json(s) AS j FROM t WHERE k <> 7", "SELECT s, json(s) AS j FROM t WHERE k <> 7 GROUP BY s",
+                                  "SELECT s, j FROM (SELECT k, s, json(s) AS j FROM t) WHERE k <> 7", "SELECT s, json(s) AS j FROM v_join",
+                                  "SELECT s, 1 AS j FROM t WHERE k < 7 UNION ALL SELECT s, json(s) FROM t WHERE k > 7"])
+def test_a_column_of_a_view_is_not_computed_for_a_hidden_row(user, body):
+    user.node.execute("CREATE VIEW v_computed AS " + body)
+    assert "error" not in user.result("SELECT 1 FROM v_computed WHERE s BETWEEN 'w' AND 'y' AND j = 1")
+
+
+@pytest.mark.parametrize("condition", [
+    "json_valid(s) AND s ->> '$' = 1", "(NOT json_valid(s) OR s ->> '$' = 1)", "(id = 2 OR json(s) = '1')",
+    "json_valid(?1) AND id IN (SELECT value FROM json_each(?1))", "?1 = '' AND id IN (SELECT value FROM json_each(?1))"])
+def test_a_term_still_protects_the_next_one(user, condition):
+    user.node.execute("UPDATE t SET s = 'text' WHERE id = 2")
+    sql = [f"SELECT id FROM v_plain WHERE {condition}", *["x"] * ("?" in condition)]
+    result = user.result(sql)
+    assert (result.get("error"), result.get("values", [])) == (None, user.node.query(sql))
+
+
+def test_a_view_of_readable_tables_has_the_plans_of_an_administrator(user):
+    user.node.execute("CREATE VIEW v_open AS SELECT * FROM mine WHERE k <> 7", "CREATE INDEX mine_s ON mine(s COLLATE NOCASE)")
+    for sql in ["SELECT * FROM v_open WHERE s LIKE '1%'", "SELECT * FROM v_open WHERE id = (SELECT abs(-5))",
+                "SELECT * FROM json_each('[1]') j JOIN v_open v ON v.id = j.value",
+                "SELECT * FROM v_open a LEFT JOIN v_open b ON b.id = a.k WHERE a.id = 1 AND a.s LIKE '%1'"]:
+        assert user.result("EXPLAIN QUERY PLAN " + sql)["values"] == user.node.query("EXPLAIN QUERY PLAN " + sql), sql
 
 
 def test_a_constant_does_not_replace_the_columns_that_hide_a_row(user):

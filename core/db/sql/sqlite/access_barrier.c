@@ -24,10 +24,33 @@ static void access_expire_inner_views(sqlite3 *db)
         if (statement->has_inner_view) statement->expired = 1;
 }
 
-static bool access_is_barrier(const Parse *parse, const SrcItem *item)
+static int access_find_forbidden_table(Walker *walker, Select *select)
 {
-    return parse->db->access && item->pSTab && IsView(item->pSTab) &&
-           !access_is_temp(parse->db, item->pSTab->pSchema);
+    struct access_policy *policy = walker->pParse->db->access;
+
+    for (int i = 0; select->pSrc && i < select->pSrc->nSrc; i++) {
+        const SrcItem *item = &select->pSrc->a[i];
+
+        if (item->fg.isSubquery) continue;
+        if (item->pSTab->tabFlags & TF_Eponymous
+                ? policy->refuse(policy, ACCESS_TABLE_FUNCTION, item->pSTab->zName,
+                                 NULL) != NULL
+                : !access_permits(walker->pParse, ACCESS_QUERY, item->pSTab))
+            return WRC_Abort;
+    }
+    return WRC_Continue;
+}
+
+/* A view hides nothing from a user who may read all the tables behind it. */
+static bool access_is_barrier(Parse *parse, const SrcItem *item)
+{
+    Walker walker = {.pParse = parse,
+                     .xExprCallback = sqlite3ExprWalkNoop,
+                     .xSelectCallback = access_find_forbidden_table};
+
+    return parse->db->access && item->fg.isSubquery && IsView(item->pSTab) &&
+           !access_is_temp(parse->db, item->pSTab->pSchema) &&
+           sqlite3WalkSelect(&walker, item->u4.pSubq->pSelect) == WRC_Abort;
 }
 
 static bool access_never_fails(const char *function)
@@ -43,16 +66,59 @@ static bool access_never_fails(const char *function)
     return false;
 }
 
+struct access_failures {
+    Walker walker;
+    const SrcItem
+        *sources; /* whose columns count as the expressions that they stand for */
+    int n;
+};
+
+static int access_find_failure(Walker *walker, Expr *expr);
+
+static bool access_may_fail_over(Expr *condition, const SrcItem *sources, int n)
+{
+    struct access_failures search = {
+        {.xExprCallback = access_find_failure, .xSelectCallback = sqlite3SelectWalkFail},
+        sources,
+        n};
+
+    return sqlite3WalkExpr(&search.walker, condition) != WRC_Continue;
+}
+
+static bool access_may_fail_in(const Select *select, Expr *expr)
+{
+    return access_may_fail_over(expr, select->pSrc->a, select->pSrc->nSrc);
+}
+
+/* Once it has entered that view. */
+static bool access_may_fail(const SrcItem *view, Expr *condition)
+{
+    return access_may_fail_over(condition, view, 1);
+}
+
+static bool access_column_may_fail(const struct access_failures *search,
+                                   const Expr *column)
+{
+    if (column->iColumn < 0) return false;
+    for (const SrcItem *item = search->sources; item < search->sources + search->n;
+         item++) {
+        if (item->iCursor != column->iTable || !item->fg.isSubquery) continue;
+        for (const Select *arm = item->u4.pSubq->pSelect; arm; arm = arm->pPrior)
+            if (access_may_fail_in(arm, arm->pEList->a[column->iColumn].pExpr))
+                return true;
+    }
+    return column->y.pTab &&
+           (column->y.pTab->aCol[column->iColumn].colFlags & COLFLAG_VIRTUAL);
+}
+
 /* Even a constant call runs only when a row reaches it. */
 static int access_find_failure(Walker *walker, Expr *expr)
 {
-    (void)walker;
     switch (expr->op) {
     case TK_FUNCTION:
         return access_never_fails(expr->u.zToken) ? WRC_Continue : WRC_Abort;
     case TK_COLUMN:
-        return expr->y.pTab && expr->iColumn >= 0 &&
-                       (expr->y.pTab->aCol[expr->iColumn].colFlags & COLFLAG_VIRTUAL)
+        return access_column_may_fail((struct access_failures *)walker, expr)
                    ? WRC_Abort
                    : WRC_Continue;
     case TK_CONCAT:
@@ -61,23 +127,20 @@ static int access_find_failure(Walker *walker, Expr *expr)
     }
 }
 
-static bool access_may_fail(Parse *parse, Expr *condition)
+static int access_push_harmless(Parse *parse, Select *view, Expr *condition,
+                                SrcList *sources, int from)
 {
-    Walker walker = {.pParse = parse,
-                     .xExprCallback = access_find_failure,
-                     .xSelectCallback = sqlite3SelectWalkFail};
-
-    return sqlite3WalkExpr(&walker, condition) != WRC_Continue;
+    if (condition && condition->op == TK_AND)
+        return access_push_harmless(parse, view, condition->pRight, sources, from) |
+               access_push_harmless(parse, view, condition->pLeft, sources, from);
+    return !access_may_fail(&sources->a[from], condition) &&
+           pushDownWhereTerms(parse, view, condition, sources, from);
 }
 
 static int access_push_down(Parse *parse, Select *view, Expr *condition, SrcList *sources,
                             int from)
 {
-    if (condition && access_is_barrier(parse, &sources->a[from])) {
-        if (condition->op == TK_AND)
-            return access_push_down(parse, view, condition->pRight, sources, from) |
-                   access_push_down(parse, view, condition->pLeft, sources, from);
-        if (access_may_fail(parse, condition)) return 0;
-    }
-    return pushDownWhereTerms(parse, view, condition, sources, from);
+    return access_is_barrier(parse, &sources->a[from])
+               ? access_push_harmless(parse, view, condition, sources, from)
+               : pushDownWhereTerms(parse, view, condition, sources, from);
 }

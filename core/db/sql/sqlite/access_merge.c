@@ -13,6 +13,15 @@ static int access_find_cursor(Walker *walker, Expr *expr)
                                                                    : WRC_Continue;
 }
 
+static bool access_names_source(Expr *condition, const SrcItem *source)
+{
+    Walker walker = {.xExprCallback = access_find_cursor,
+                     .xSelectCallback = sqlite3SelectWalkNoop,
+                     .u.iCur = source->iCursor};
+
+    return sqlite3WalkExpr(&walker, condition) == WRC_Abort;
+}
+
 static int access_find_volatile(Walker *, Expr *expr)
 {
     return expr->op == TK_FUNCTION && !ExprHasProperty(expr, EP_ConstFunc) ? WRC_Abort
@@ -49,28 +58,57 @@ static bool access_is_filter(Parse *parse, const Select *view)
     return true;
 }
 
-/* Whether it can be searched for the value of a hidden row without an error. A virtual table
- * cannot. */
+static bool access_any_may_fail(const Select *select, const ExprList *list)
+{
+    for (int i = 0; list && i < list->nExpr; i++)
+        if (access_may_fail_in(select, list->a[i].pExpr)) return true;
+    return false;
+}
+
+/* Whether no error comes of searching it for the value of a hidden row. The first search may
+ * compute all of a subquery, or an automatic index. */
 static bool access_is_inert(Parse *parse, const SrcItem *item)
 {
-    if (!item->fg.isSubquery) return !IsVirtual(item->pSTab);
+    const Table *table = item->pSTab;
+
+    if (!item->fg.isSubquery) {
+        for (int i = 0; i < table->nCol; i++)
+            if ((table->aCol[i].colFlags & COLFLAG_VIRTUAL) &&
+                (item->colUsed & MASKBIT(MIN(i, BMS - 1))))
+                return false;
+        return !IsVirtual(table);
+    }
     const Select *view = item->u4.pSubq->pSelect;
 
     if (!access_is_barrier(parse, item) || !access_is_filter(parse, view) ||
-        access_may_fail(parse, view->pWhere))
+        (view->selFlags & SF_Aggregate) || access_may_fail_in(view, view->pWhere) ||
+        access_any_may_fail(view, view->pEList) ||
+        access_any_may_fail(view, view->pOrderBy))
         return false;
-    for (int i = 0; i < view->pEList->nExpr; i++)
-        if (access_may_fail(parse, view->pEList->a[i].pExpr)) return false;
-    return view->pSrc->nSrc != 1 || access_is_inert(parse, view->pSrc->a);
+    for (int i = 0; i < view->pSrc->nSrc; i++)
+        if (!access_is_inert(parse, &view->pSrc->a[i])) return false;
+    return true;
+}
+
+/* Whether a term names no row, as "? <> ''" does. SQLite tests such terms before all others. */
+static bool access_has_precondition(const SrcList *sources, Expr *condition)
+{
+    if (!condition || condition->op == TK_INTEGER) return false;
+    if (condition->op == TK_AND)
+        return access_has_precondition(sources, condition->pLeft) ||
+               access_has_precondition(sources, condition->pRight);
+    for (int i = 0; i < sources->nSrc; i++)
+        if (access_names_source(condition, &sources->a[i])) return false;
+    return true;
 }
 
 /* "x IN (SELECT ...)" whose rows are the same throughout the statement. */
-static bool access_is_fixed_list(Parse *parse, Expr *condition)
+static bool access_is_fixed_list(const SrcItem *view, Expr *condition)
 {
     return condition->op == TK_IN && ExprUseXSelect(condition) &&
            !ExprHasProperty(condition, EP_VarSelect) &&
            !sqlite3ExprIsVector(condition->pLeft) &&
-           !access_may_fail(parse, condition->pLeft);
+           !access_may_fail(view, condition->pLeft);
 }
 
 static bool access_is_column(Expr *operand)
@@ -80,80 +118,93 @@ static bool access_is_column(Expr *operand)
 }
 
 /* Behind a guard, a comparison could no longer drive the index of a joined table. */
-static bool access_guard_costs_index(Parse *parse, Expr *condition)
+static bool access_guard_costs_index(const SrcItem *view, Expr *condition)
 {
     if (!condition || ExprHasProperty(condition, EP_TokenOnly | EP_Leaf)) return false;
     if (condition->op == TK_AND)
-        return access_guard_costs_index(parse, condition->pLeft) ||
-               access_guard_costs_index(parse, condition->pRight);
+        return access_guard_costs_index(view, condition->pLeft) ||
+               access_guard_costs_index(view, condition->pRight);
     return (condition->op == TK_OR || condition->op == TK_EXISTS ||
             access_is_column(condition->pLeft) || access_is_column(condition->pRight)) &&
-           !access_is_fixed_list(parse, condition) && access_may_fail(parse, condition);
+           !access_is_fixed_list(view, condition) && access_may_fail(view, condition);
 }
 
 /* Replaces each term that may fail by 1, and returns them. With lists, only the fixed lists. */
-static Expr *access_take_terms(Parse *parse, Expr **condition, bool lists)
+static Expr *access_take_terms(Parse *parse, const SrcItem *view, Expr **condition,
+                               bool lists)
 {
     Expr *term = *condition;
 
     if (term && term->op == TK_AND) {
-        Expr *left = access_take_terms(parse, &term->pLeft, lists);
+        Expr *left = access_take_terms(parse, view, &term->pLeft, lists);
 
         return sqlite3ExprAnd(parse, left,
-                              access_take_terms(parse, &term->pRight, lists));
+                              access_take_terms(parse, view, &term->pRight, lists));
     }
-    if (!access_may_fail(parse, term) || access_is_fixed_list(parse, term) != lists)
+    if (!access_may_fail(view, term) || (lists && !access_is_fixed_list(view, term)))
         return NULL;
     *condition = sqlite3ExprInt32(parse->db, 1);
     return term;
 }
 
 /* Before the first row, so that an error does not tell whether a row has reached the list. A list
- * that is a table's column has no error. */
+ * that is a table's stored column has no error. */
 static void access_compute_lists(Parse *parse, Expr *lists)
 {
     if (lists->op == TK_AND) {
         access_compute_lists(parse, lists->pLeft);
         access_compute_lists(parse, lists->pRight);
-    } else if (lists->op == TK_IN && !isCandidateForInOpt(lists)) {
-        sqlite3CodeRhsOfIN(parse, lists, parse->nTab++, 0);
+    } else if (lists->op == TK_IN) {
+        const Select *column = isCandidateForInOpt(lists);
+
+        if (!column || column->pOrderBy || access_any_may_fail(column, column->pEList))
+            sqlite3CodeRhsOfIN(parse, lists, parse->nTab++, 0);
     }
 }
 
-/* Takes the condition. */
-static Expr *access_guard(Parse *parse, const Expr *filter, Expr *condition)
+/* CASE WHEN condition THEN value END. Takes both. */
+static Expr *access_case(Parse *parse, Expr *condition, Expr *value)
 {
-    Expr *guard = sqlite3PExpr(parse, TK_CASE, NULL, NULL);
-    ExprList *branch =
-        sqlite3ExprListAppend(parse, NULL, sqlite3ExprDup(parse->db, filter, 0));
+    Expr *choice = sqlite3PExpr(parse, TK_CASE, NULL, NULL);
+    ExprList *branch = sqlite3ExprListAppend(parse, NULL, condition);
 
-    branch = sqlite3ExprListAppend(parse, branch, condition);
-    if (!guard) {
+    branch = sqlite3ExprListAppend(parse, branch, value);
+    if (!choice) {
         sqlite3ExprListDelete(parse->db, branch);
         return NULL;
     }
-    guard->x.pList = branch;
-    sqlite3ExprSetHeightAndFlags(parse, guard);
-    /* "k = 5" elsewhere would replace k in the filter, which then no longer tests the row. */
-    parse->has_view_guard = 1;
-    return guard;
+    choice->x.pList = branch;
+    sqlite3ExprSetHeightAndFlags(parse, choice);
+    return choice;
 }
 
-/* Moves the terms to the end of the WHERE clause. Returns the AND above them, or NULL. */
-static Expr *access_set_apart(Parse *parse, Select *outer, bool lists)
+/* Takes the terms. Only in a WHEN do AND and OR skip their second operand, as they do in WHERE. */
+static Expr *access_guard(Parse *parse, const Expr *filter, Expr *terms)
 {
-    Expr *terms = access_take_terms(parse, &outer->pWhere, lists);
+    /* "k = 5" elsewhere would replace k in the filter, which then no longer tests the row. */
+    parse->has_view_guard = 1;
+    return access_case(parse, sqlite3ExprDup(parse->db, filter, 0),
+                       access_case(parse, terms, sqlite3ExprInt32(parse->db, 1)));
+}
 
+/* Returns the new AND above the terms, or NULL. */
+static Expr *access_append_terms(Parse *parse, Select *outer, Expr *terms)
+{
     return terms ? outer->pWhere = sqlite3PExpr(parse, TK_AND, outer->pWhere, terms)
                  : NULL;
 }
 
 static int access_flatten_guarded(Parse *parse, Select *outer, int from, int is_aggregate)
 {
-    const Expr *filter = outer->pSrc->a[from].u4.pSubq->pSelect->pWhere;
-    Expr *lists = access_set_apart(parse, outer, true);
-    Expr *others = access_set_apart(parse, outer, false);
+    const SrcItem *view = &outer->pSrc->a[from];
+    const Expr *filter = view->u4.pSubq->pSelect->pWhere;
+    Expr *lists = access_has_precondition(outer->pSrc, outer->pWhere)
+                      ? NULL
+                      : access_take_terms(parse, view, &outer->pWhere, true);
+    Expr *others = access_take_terms(parse, view, &outer->pWhere, false);
 
+    lists = access_append_terms(parse, outer, lists);
+    others = access_append_terms(parse, outer, others);
     if (parse->db->mallocFailed || !flattenSubquery(parse, outer, from, is_aggregate))
         return 0;
     if (parse->nErr || parse->db->mallocFailed) return 1;
@@ -166,16 +217,17 @@ static int access_flatten_guarded(Parse *parse, Select *outer, int from, int is_
 static int access_flatten(Parse *parse, Select *outer, int from, int is_aggregate)
 {
     const SrcList *sources = outer->pSrc;
+    const SrcItem *view = &sources->a[from];
 
-    if (!access_is_barrier(parse, &sources->a[from]))
+    if (!access_is_barrier(parse, view))
         return flattenSubquery(parse, outer, from, is_aggregate);
     for (int i = 0; i < sources->nSrc; i++)
         if (i != from && !access_is_inert(parse, &sources->a[i])) return 0;
-    if (access_may_fail(parse, outer->pHaving)) return 0;
-    if (!access_may_fail(parse, outer->pWhere))
+    if (access_may_fail(view, outer->pHaving)) return 0;
+    if (!access_may_fail(view, outer->pWhere))
         return flattenSubquery(parse, outer, from, is_aggregate);
-    return access_is_filter(parse, sources->a[from].u4.pSubq->pSelect) &&
+    return access_is_filter(parse, view->u4.pSubq->pSelect) &&
            !access_has_outer_join(sources) &&
-           (sources->nSrc == 1 || !access_guard_costs_index(parse, outer->pWhere)) &&
+           (sources->nSrc == 1 || !access_guard_costs_index(view, outer->pWhere)) &&
            access_flatten_guarded(parse, outer, from, is_aggregate);
 }
