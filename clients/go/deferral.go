@@ -34,6 +34,7 @@ type deferral struct {
 	stopped    bool  // no further write may be deferred
 	committing bool  // the function has returned
 	failure    error // of a request with deferred writes, after which nothing may run
+	unreported error // of the writes that were pending when the function rolled back
 }
 
 type deferredResult struct {

@@ -117,6 +117,9 @@ func transactDeferring(ctx context.Context, db *sql.DB, work func(*sql.Tx) error
 	d := &deferral{}
 	err := transactOnce(context.WithValue(ctx, deferralKey{}, d), db, func(tx *sql.Tx) error {
 		err := work(tx)
+		if ctx.Err() == nil && d.unreported != nil {
+			return d.unreported
+		}
 		if err != nil && len(d.pending) > 0 { // their error would have come first
 			_, earlier := tx.ExecContext(context.WithValue(ctx, flushKey{}, true), "")
 			if d.failure != nil && ctx.Err() == nil {

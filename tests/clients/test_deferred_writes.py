@@ -135,6 +135,12 @@ def test_writes_take_no_request_of_their_own(driver: Driver, recorder: Recorder,
     assert node.query(COUNT.sql) == [[steps.count(WRITE)]]
 
 
+@pytest.mark.parametrize("before", [0, 1], ids=["go-rolls-back-itself", "go-only-returns"])
+def test_a_failed_write_is_reported_before_the_error_of_the_function(driver: Driver, recorder: Recorder, before: int) -> None:
+    with driver(recorder.url, True) as run:
+        assert "no such table" in run([WRITE] * before + [Step("INSERT INTO missing VALUES (1)"), Step("", read="raise")])["error"]
+
+
 @pytest.mark.parametrize("options", ["?isolation_level=read_committed", "?locking=true"])
 def test_a_write_that_locks_rows_is_not_deferred(driver: Driver, recorder: Recorder, options: str) -> None:
     with driver(recorder.url + options, True) as run:

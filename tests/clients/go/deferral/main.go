@@ -87,6 +87,9 @@ func (r *run) work(tx *sql.Tx, steps []step) error {
 		var err error
 		switch s.Read {
 		case "raise":
+			if len(steps)%2 == 0 {
+				check(tx.Rollback())
+			}
 			return errors.New("the function failed")
 		case "row":
 			err = r.query(tx, s)
