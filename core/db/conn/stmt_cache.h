@@ -69,7 +69,8 @@ struct db_prep {
     size_t len;         /* of sql, the whole string */
     const char *grants; /* with which it was checked, after sql; NULL: it was not */
     bool cached;
-    bool slow; /* it had to be run again alone: better begin so */
+    bool has_written_shape; /* that of db_stmt.written */
+    bool slow;              /* it had to be run again alone: better begin so */
     char sql[];
 };
 

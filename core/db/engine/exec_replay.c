@@ -211,6 +211,7 @@ enum err db_run_step(struct db *d, const struct db_stmt *in, struct db_stepper *
                     .why = why};
 
     exec_stats_begin(&r, s->to ? s->to->received_ns : 0);
+    d->collecting.written = in->written;
     exec_run_step(&r, in, s);
     exec_stats_end(&r, s->voided);
     if (s->to && s->to->received_ns) s->to->received_ns = SINK_WAIT_COUNTED;

@@ -46,6 +46,11 @@ void exec_stats_ran(struct run *r, struct db_prep *p, const char *sql, const cha
         s->collector.rows = 0;
         return;
     }
+    if (s->written && !p->has_written_shape) {
+        shape_unref(p->shape);
+        p->shape = shape_of(&r->c->cache.shapes, s->written, strchr(s->written, '\0'));
+        p->has_written_shape = true;
+    }
     struct shape *shape = stmt_shape(&r->c->cache, p, sql, tail);
     uint64_t now_ns = exec_stats_now_ns(r);
 

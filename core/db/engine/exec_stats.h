@@ -17,6 +17,7 @@ struct run;
 
 struct exec_stats {
     struct collector collector;
+    const char *written;   /* borrowed from the running step's db_stmt */
     const struct run *run; /* the one being counted, not the reruns of earlier entries */
     unsigned counted;      /* its pieces so far, which a rerun does not count again */
     bool commits;          /* it is the COMMIT of an interactive transaction */

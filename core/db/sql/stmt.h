@@ -52,6 +52,8 @@ struct db_stmt {
     size_t n_params;
     bool first; /* of one of the requests that a write queue has put together */
     struct db_lowered lowered;
+    const char
+        *written; /* for a step's statistics: the client's SQL if sql differs, or NULL */
 };
 
 #endif

@@ -198,8 +198,9 @@ static void skip_locked_put_limited(const struct skip_locked *s, struct buf *out
         skip_locked_put(out, &at, s->where,
                         s->footprint.whole_rows && !s->joins ? " (1 OR " : " (");
     skip_locked_put(out, &at, s->after_where, s->where ? ") AND (" : " WHERE (");
-    skip_locked_put_key(s, out, ",");
-    buf_append_str(out, ") IN (");
+    if (n > 0) skip_locked_put_key(s, out, ",");
+    /* With IN () the parser would drop WHERE, whose names the statistics need. */
+    buf_append_str(out, n > 0 ? ") IN (" : "+0");
     for (size_t i = 0; i < n; i++, keys = skip_locked_next(keys))
         buf_printf(out, "%s%s", i ? "," : "", keys);
     buf_append_str(out, ") ");
@@ -421,6 +422,7 @@ enum err skip_locked_claim(struct visit *v, struct db_stmt *statement, struct bu
         buf_append(text, s.end, (size_t)(end - s.end) + 1);
         if (buf_error(text) || buf_error(&locked.bytes))
             s.error = why_set(v->why, ERR_NOMEM, "out of memory");
+        statement->written = statement->sql;
         statement->sql = (const char *)text->data;
         statement->sql_len = text->len - 1;
     }

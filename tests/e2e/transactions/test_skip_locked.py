@@ -149,3 +149,10 @@ def test_a_request_that_also_commits_is_refused(db):
     begin(db, NEXT)
     response = db.post("/db/request?tx", [NEXT, "COMMIT"])
     assert response.status == 400 and "cannot skip locked rows" in response.text
+
+
+def test_the_statistics_show_the_query_once_without_its_keys(db):
+    sql = """SELECT "id" FROM "job" WHERE "id" < 3 AND "state" = 'new' LIMIT 1""" + SKIP
+    workers = [begin(db, sql) for _ in range(4)]
+    shown = [(s["sql"], s["calls"]) for s in db.get("/db/statements").json["statements"] if '"job"' in s["sql"]]
+    assert shown == [('SELECT "id" FROM "job" WHERE "id" < ? AND "state" = ? LIMIT ?', len(workers))]
