@@ -32,6 +32,7 @@ struct io_file {
     atomic_uint refs;     /* the owner, and a background sync */
     pthread_mutex_t syncing;
     int sync_errno; /* of a background sync; guarded by syncing */
+    bool is_sole;   /* see mark_sole() */
     char path[];    /* for messages */
 };
 
@@ -88,6 +89,7 @@ static enum err io_real_open(struct io *io, struct io_file **out, const char *pa
     atomic_init(&f->refs, 1);
     pthread_mutex_init(&f->syncing, NULL);
     f->sync_errno = 0;
+    f->is_sole = false;
     *out = f;
     return ERR_OK;
 }
@@ -97,8 +99,14 @@ static void io_real_close(struct io_file *f)
     if (!f || atomic_fetch_sub(&f->refs, 1) > 1) return;
     pthread_mutex_destroy(&f->syncing);
     if (f->shared) munmap(f->shared, IO_NOTE_MAX);
-    reclaim_close(f->fd); /* never again after EINTR: Linux has closed it all the same */
+    /* never again after EINTR: Linux has closed it all the same */
+    (f->is_sole ? reclaim_close_sole : reclaim_close)(f->fd);
     free(f);
+}
+
+static void io_real_mark_sole(struct io_file *f)
+{
+    f->is_sole = true;
 }
 
 int64_t io_read_all(int fd, int64_t off, void *out, size_t len)
@@ -421,6 +429,7 @@ struct io *io_real(void)
         .write = io_real_write,
         .sync = io_real_sync,
         .start_sync = io_real_start_sync,
+        .mark_sole = io_real_mark_sole,
         .trickle = io_real_trickle,
         .note = io_real_note,
         .truncate = io_real_truncate,

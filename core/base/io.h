@@ -37,6 +37,8 @@ struct io_ops {
     enum err (*open)(struct io *io, struct io_file **out, const char *path, int flags,
                      struct why *why); /* ERR_NOT_FOUND, ERR_EXISTS told apart */
     void (*close)(struct io_file *f);  /* NULL is allowed */
+    /* No other use of the file outlasts f, so close() may use reclaim_close_sole().  May be NULL. */
+    void (*mark_sole)(struct io_file *f);
     /* All of len unless the file ends first; *got says how much. */
     enum err (*read)(struct io_file *f, uint64_t off, void *out, size_t len, size_t *got,
                      struct why *why);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "core/base/lane.h"
+#include "core/base/trickle.h"
 
 enum {
     LARGE_BYTES = 1 << 20,
@@ -33,13 +34,19 @@ static void *reclaim_main(void *fd)
     return NULL;
 }
 
-static bool reclaim_start(int fd)
+static void *reclaim_in_steps(void *fd)
+{
+    trickle_truncate((int)(intptr_t)fd);
+    return reclaim_main(fd);
+}
+
+static bool reclaim_start(int fd, void *run(void *))
 {
     void *arg = (void *)(intptr_t)fd;
     pthread_t thread;
 
     if (atomic_fetch_add(&n_threads, 1) < THREADS_MAX &&
-        lane_thread(&thread, "reclaim", STACK_BYTES, reclaim_main, arg, NULL) == ERR_OK) {
+        lane_thread(&thread, "reclaim", STACK_BYTES, run, arg, NULL) == ERR_OK) {
         pthread_detach(thread);
         return true;
     }
@@ -47,7 +54,7 @@ static bool reclaim_start(int fd)
     return false;
 }
 
-void reclaim_close(int fd)
+static void reclaim_release(int fd, void *run(void *))
 {
     struct statvfs disk;
     struct stat file;
@@ -56,7 +63,17 @@ void reclaim_close(int fd)
                        reclaim_is_deferred((uint64_t)file.st_size,
                                            (uint64_t)disk.f_bavail * disk.f_frsize);
 
-    if (!is_deferred || !reclaim_start(fd)) close(fd);
+    if (!is_deferred || !reclaim_start(fd, run)) close(fd);
+}
+
+void reclaim_close(int fd)
+{
+    reclaim_release(fd, reclaim_main);
+}
+
+void reclaim_close_sole(int fd)
+{
+    reclaim_release(fd, reclaim_in_steps);
 }
 
 int reclaim_remove(const char *path)

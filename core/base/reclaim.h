@@ -16,6 +16,8 @@
 
 /* Replaces close() for a file that may have been removed. */
 void reclaim_close(int fd);
+/* The same, if nothing else has the file open or mapped. A removed one is then truncated in steps. */
+void reclaim_close_sole(int fd);
 
 /* Replaces remove(), with its result and errno. The name is gone when it returns. */
 int reclaim_remove(const char *path);

@@ -3,9 +3,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "core/base/clock.h"
 #include "core/base/io.h"
@@ -15,7 +17,9 @@ enum {
     PAUSE_PARTS = 2,  /* a pause is this many times as long as its step */
     IDLE_NS = 100000000,
     STEP_MIN_BYTES = 64 << 10,
-    STEP_MAX_BYTES = 4 << 20
+    STEP_MAX_BYTES = 4 << 20,
+    FREE_STEP_BYTES = 1 << 20,
+    FREE_PAUSE_NS = 5000000
 };
 
 int trickle_file(int fd, uint64_t offset, uint64_t until_ms)
@@ -45,4 +49,20 @@ int trickle_file(int fd, uint64_t offset, uint64_t until_ms)
             NULL);
     }
     return 0;
+}
+
+void trickle_truncate(int fd)
+{
+    static pthread_mutex_t turn = PTHREAD_MUTEX_INITIALIZER;
+    struct stat st;
+
+    if (fstat(fd, &st) != 0) return;
+    pthread_mutex_lock(&turn);
+    for (off_t size = st.st_size - FREE_STEP_BYTES; size > 0; size -= FREE_STEP_BYTES) {
+        if (clock_mono_ns(clock_real()) > io_last_sync_ns() + IDLE_NS ||
+            ftruncate(fd, size) != 0)
+            break;
+        (void)nanosleep(&(struct timespec){.tv_nsec = FREE_PAUSE_NS}, nullptr);
+    }
+    pthread_mutex_unlock(&turn);
 }

@@ -16,4 +16,8 @@
  * file is being synced. Returns 0 or a write's errno, which a later sync would not report again. */
 int trickle_file(int fd, uint64_t offset, uint64_t until_ms);
 
+/* Frees most of a file's blocks, one file at a time, since a file system may discard each block
+ * as it frees it. Returns early after a failure, or once no other file is being synced. */
+void trickle_truncate(int fd);
+
 #endif

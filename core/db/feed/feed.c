@@ -471,18 +471,20 @@ static struct part feed_part_at(const struct feed *f, uint64_t offset, uint64_t 
     return *feed_part(f, i);
 }
 
-static enum err feed_sync_part(const struct feed *f, struct part p, struct why *why)
+static enum err feed_sync_part(const struct feed *f, struct part p,
+                               uint64_t pace_until_ms, struct why *why)
 {
     struct io_file *file;
     enum err e = feed_open_part(f, &file, p, IO_WRITE, why);
 
     if (e) return e == ERR_NOT_FOUND ? ERR_OK : e; /* given up meanwhile */
+    if (f->o.io->ops->trickle) f->o.io->ops->trickle(file, 0, pace_until_ms);
     e = f->o.io->ops->sync(file, why);
     f->o.io->ops->close(file);
     return e;
 }
 
-void feed_sync(struct feed *f)
+void feed_sync(struct feed *f, uint64_t pace_until_ms)
 {
     struct why why;
     bool named = false;
@@ -498,7 +500,7 @@ void feed_sync(struct feed *f)
         named |= p.base >= f->synced;
         f->synced = end;
         pthread_mutex_unlock(&f->lock);
-        e = feed_sync_part(f, p, &why);
+        e = feed_sync_part(f, p, pace_until_ms, &why);
         pthread_mutex_lock(&f->lock);
     }
     pthread_mutex_unlock(&f->lock);

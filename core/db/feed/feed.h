@@ -82,8 +82,9 @@ void feed_mark(struct feed *f, uint64_t hash);
 
 /* --- any thread ---------------------------------------------------------------------- */
 
-/* Before that snapshot is durable.  It waits for the disk; a failure is logged. */
-void feed_sync(struct feed *f);
+/* Before that snapshot is durable.  It waits for the disk; a failure is logged.
+ * pace_until_ms: as for trickle_file(). */
+void feed_sync(struct feed *f, uint64_t pace_until_ms);
 
 /* As db_disk_call(), for these files. */
 unsigned feed_disk_call(const struct feed *f);

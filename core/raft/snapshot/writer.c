@@ -133,6 +133,9 @@ static enum err writer_start(struct snapshot_writer *w, const char *adopt,
     }
     store_state_unref(st);
     if (!e) e = writer_make_file(w, why);
+    /* Each reader of a delta holds its layer, which takes this file. */
+    if (!e && w->kind == WRITER_DELTA && w->store->io->ops->mark_sole)
+        w->store->io->ops->mark_sole(w->file);
     return e || !adopt ? e : base_file_begin(w, adopt, base_id, why);
 }
 

@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "core/base/io.h"
 #include "core/base/reclaim.h"
 
 static const uint64_t MIB = 1 << 20, GIB = 1 << 30;
@@ -115,6 +116,33 @@ static void a_missing_file_sets_errno(void **state)
     assert_int_equal(errno, ENOENT);
 }
 
+/* Of a file that this test still has open, while the log is being synced. */
+static off_t size_after_close(void release(int), bool is_removed)
+{
+    struct io_file *log;
+    int fd = make_file(4 * MIB), kept = dup(fd);
+
+    assert_int_equal(io_real()->ops->open(io_real(), &log, "log", IO_CREATE, NULL),
+                     ERR_OK);
+    if (is_removed) assert_int_equal(unlink("file"), 0);
+    closed_here = closed_elsewhere = 0;
+    assert_int_equal(io_real()->ops->sync(log, NULL), ERR_OK);
+    release(fd);
+    expect_closes(!is_removed, is_removed);
+    const off_t size = lseek(kept, 0, SEEK_END);
+
+    io_real()->ops->close(log);
+    close(kept);
+    return size;
+}
+
+static void a_file_that_is_named_or_may_be_read_is_never_truncated(void **state)
+{
+    (void)state;
+    assert_int_equal(size_after_close(reclaim_close_sole, false), 4 * MIB);
+    assert_int_equal(size_after_close(reclaim_close, true), 4 * MIB);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -122,6 +150,8 @@ int main(void)
         cmocka_unit_test_setup(a_small_or_named_file_is_closed_at_once, reset),
         cmocka_unit_test_setup(a_nearly_full_disk_gets_its_space_at_once, reset),
         cmocka_unit_test_setup(a_stalled_disk_gets_a_bounded_number_of_threads, reset),
+        cmocka_unit_test_setup(a_file_that_is_named_or_may_be_read_is_never_truncated,
+                               reset),
         cmocka_unit_test_setup(a_missing_file_sets_errno, reset),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "core/base/io.h"
+#include "core/base/trickle.h"
 
 enum { FILE_BYTES = 64 << 20, START = 1 << 20 };
 
@@ -130,6 +131,33 @@ static void a_refused_system_call_fails_no_sync(void **state)
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_files, close_files)
 
+static off_t size_after_truncation(void)
+{
+    int fd = open("pages", O_WRONLY | O_CLOEXEC);
+    const time_t begun = seconds;
+
+    trickle_truncate(fd);
+    const off_t size = lseek(fd, 0, SEEK_END);
+
+    close(fd);
+    assert_int_equal(seconds - begun,
+                     (FILE_BYTES - size) >> 20); /* a pause for each MiB */
+    return size;
+}
+
+static void a_file_is_freed_in_steps_beside_a_busy_log(void **state)
+{
+    (void)state;
+    assert_int_equal(size_after_truncation(), 1 << 20);
+}
+
+static void the_steps_end_when_the_log_is_idle(void **state)
+{
+    (void)state;
+    disk.log_is_busy = false;
+    assert_int_equal(size_after_truncation(), FILE_BYTES - (1 << 20));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +166,8 @@ int main(void)
         TEST(it_ends_once_the_log_is_idle),
         TEST(the_next_sync_reports_a_failed_write),
         TEST(a_refused_system_call_fails_no_sync),
+        TEST(a_file_is_freed_in_steps_beside_a_busy_log),
+        TEST(the_steps_end_when_the_log_is_idle),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,7 +185,7 @@ static void world_step(struct world *w, bool harm)
         reader_begin(reader, floor + rand_below(r, w->index - floor + 3));
     } else if (what < 91) {
         feed_mark(w->feed, rand_mix(w->index));
-        feed_sync(w->feed);
+        feed_sync(w->feed, 0);
         w->snapshot = w->index;
     } else if (what < 95) {
         if (what < 94)
