@@ -280,6 +280,35 @@ static void the_mark_of_another_history_does_not_count(void **state)
     faulty_free(disk);
 }
 
+static uint64_t paced_until_ms;
+
+static void note_pace(struct io_file *, uint64_t, uint64_t until_ms)
+{
+    paced_until_ms = until_ms;
+}
+
+static void a_sync_first_writes_at_the_pace_of_its_snapshot(void **state)
+{
+    struct faulty *disk = faulty_new();
+    struct io *io = faulty_io(disk);
+    const struct io_ops *unpaced = io->ops;
+    struct io_ops paced = *unpaced;
+
+    (void)state;
+    paced.trickle = note_pace;
+    io->ops = &paced;
+    struct feed *f = feed_on(io, "changes", 0);
+
+    feed_begin_at(f, 0, 0, 0);
+    add_all(f, 1, 20);
+    feed_mark(f, 7);
+    feed_sync(f, 1234);
+    assert_int_equal(paced_until_ms, 1234);
+    feed_close(f);
+    io->ops = unpaced;
+    faulty_free(disk);
+}
+
 static void what_is_owed_stays_up_to_its_own_limit(void **state)
 {
     struct faulty *disk = faulty_new();
@@ -383,6 +412,7 @@ int main(void)
         cmocka_unit_test(a_loss_of_power_costs_nothing_that_was_kept),
         cmocka_unit_test(a_bad_disk_makes_no_gap_that_is_not_told),
         cmocka_unit_test(the_mark_of_another_history_does_not_count),
+        cmocka_unit_test(a_sync_first_writes_at_the_pace_of_its_snapshot),
         cmocka_unit_test(what_is_owed_stays_up_to_its_own_limit),
         cmocka_unit_test(who_waits_is_woken_once_and_only_by_news),
         cmocka_unit_test(readers_on_other_threads_get_the_same),
