@@ -62,8 +62,8 @@ static bool batch_send_load(struct session *s, struct sqltext_list list, bool at
 static bool batch_needs_load(const struct session *s, struct sqltext_list list)
 {
     return !s->batch.has_rows && !s->connection.has_temp &&
-           json_object_size(s->parameters) == 0 && dumped_needs_load(list) &&
-           !leftover_temp(list);
+           json_object_size(s->parameters) == 0 &&
+           dumped_needs_load(list, batch_list(&s->batch).first) && !leftover_temp(list);
 }
 
 /* May a request that has failed as a whole have been applied? */
@@ -274,6 +274,10 @@ enum session_sql batch_add(struct session *s, const char *sql)
     if (b->awaits_detach)
         return batch_refuse(s, "attached databases end together: put their DETACH "
                                "statements next to each other");
+    if (b->vacuums)
+        return batch_refuse(s,
+                            "only DETACH can follow VACUUM while a database is attached: "
+                            "put VACUUM after DETACH");
     if (sqltext_skip(&at, "ATTACH")) {
         if (s->once || (is_open && !b->has_begin && !b->attaches))
             return batch_refuse(s,

@@ -124,16 +124,19 @@ static bool dumped_is_migration(const char *sql)
     return sqltext_skip(&sql, "UPDATE") && !dumped_take_counters(&sql);
 }
 
-bool dumped_needs_load(struct sqltext_list list)
+bool dumped_needs_load(struct sqltext_list list, const char *begin)
 {
     bool creates = false, counts = false, migrates = false;
+    const bool begins_as_dump =
+        sqltext_skip(&begin, "BEGIN") && sqltext_skip(&begin, "TRANSACTION");
 
     if (dumped_makes_behind(list)) return true;
     for (const char *sql; (sql = sqltext_pop(&list));) {
         if (dumped_inserts_infinite(sql) || dumped_sets_schema(sql, true)) return true;
         counts |= dumped_empties_counters(sql);
         migrates |= dumped_is_migration(sql);
-        creates |= sqltext_skip(&sql, "CREATE");
+        creates |= sqltext_skip(&sql, "CREATE") &&
+                   (begins_as_dump || sqltext_has(sql, "AUTOINCREMENT"));
     }
     return creates && counts && !migrates;
 }

@@ -114,8 +114,9 @@ SECOND = "ATTACH ':memory:' AS n;"
     (["DETACH other;"], "no such database: other"),
     ([SECOND, "DETACH m;", "INSERT INTO k VALUES(1);"], "next to each other"),
     (["CREATE TEMP TABLE j(a);", "DETACH m;"], "cannot be combined with TEMP objects"),
+    (["VACUUM;", "DELETE FROM t WHERE rowid = 2;"], "put VACUUM after DETACH"),
     (["DETACH m;", ATTACH, SECOND, "DETACH [M];", "DETACH n;", "CREATE TEMP TABLE j(a);"], None)],
-    ids=["detached", "unknown", "one-of-two", "temp", "again"])
+    ids=["detached", "unknown", "one-of-two", "temp", "vacuum", "again"])
 def test_detach_takes_effect_or_is_an_error(table: Any, statements: list[str], error: str | None) -> None:  # noqa: F811
     status, out = script(table, lines(ATTACH, *statements))
     assert (status == 1 and error in out) if error else status == 0, out
@@ -138,7 +139,8 @@ def test_vacuum_after_attach_is_run(table: Any, end: list[str]) -> None:  # noqa
 @pytest.mark.parametrize("change, value", [
     ("INSERT INTO log VALUES(last_insert_rowid());", 7),
     ("UPDATE a SET id = 8; INSERT INTO log VALUES(changes());", 1),
-    ("DELETE FROM a; INSERT INTO log VALUES(total_changes());", 2)], ids=["insert", "update", "delete"])
+    ("DELETE FROM a; INSERT INTO log VALUES(total_changes());", 2),
+    ("INSERT INTO log VALUES(3);", 3)], ids=["insert", "update", "delete", "values"])
 def test_a_migration_that_resets_counters_is_not_taken_for_a_dump(server: Any, change: str, value: int) -> None:  # noqa: F811
     text = lines("CREATE TABLE a(id INTEGER PRIMARY KEY AUTOINCREMENT);", "INSERT INTO a VALUES(7);",
                  "BEGIN;", "CREATE TABLE log(x);", change, "DELETE FROM sqlite_sequence;", "COMMIT;")
