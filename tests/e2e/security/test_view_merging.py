@@ -89,6 +89,19 @@ def test_a_column_of_a_view_is_not_computed_for_a_hidden_row(user, body):
     assert "error" not in user.result("SELECT 1 FROM v_computed WHERE s BETWEEN 'w' AND 'y' AND j = 1")
 
 
+@pytest.mark.parametrize("body", ["SELECT s FROM t WHERE k <> 7 AND json(s)", "SELECT DISTINCT s FROM t WHERE k <> 7 AND json(s)",
+                                  "SELECT s FROM shown CROSS JOIN t ON t.k = shown.k WHERE json(s)", "SELECT s FROM v_plain WHERE json(s)",
+                                  "SELECT s FROM (SELECT k, s, json(s) AS j FROM t) WHERE k <> 7 AND j"])
+def test_a_query_does_not_reorder_the_conditions_of_a_view(user, body):
+    user.node.execute("CREATE VIEW v_own AS " + body)
+    assert len({user.result("SELECT s FROM v_own " + rest).get("error") for rest in ("", "WHERE s > 'w'", "WHERE s = '3'", "ORDER BY s")}) == 1
+
+
+def test_no_automatic_index_computes_a_column_of_a_hidden_row(user):
+    user.node.execute("ALTER TABLE t ADD j AS (json(s))", "CREATE VIEW v_generated AS SELECT k, j FROM t WHERE k IN (SELECT k FROM shown)")
+    assert "error" not in user.result("SELECT b.j FROM mine a CROSS JOIN v_generated b ON b.k = a.k")
+
+
 @pytest.mark.parametrize("condition", [
     "json_valid(s) AND s ->> '$' = 1", "(NOT json_valid(s) OR s ->> '$' = 1)", "(id = 2 OR json(s) = '1')",
     "json_valid(?1) AND id IN (SELECT value FROM json_each(?1))", "?1 = '' AND id IN (SELECT value FROM json_each(?1))"])

@@ -56,10 +56,11 @@ static bool access_is_barrier(Parse *parse, const SrcItem *item)
 static bool access_never_fails(const char *function)
 {
     static const char *const names[] = {
-        "current_date", "current_time", "current_timestamp",
-        "date",         "datetime",     "julianday",
-        "lower",        "time",         "unixepoch",
-        "upper"};
+        "coalesce", "current_date", "current_time", "current_timestamp",
+        "date",     "datetime",     "ifnull",       "iif",
+        "instr",    "julianday",    "length",       "lower",
+        "nullif",   "substr",       "time",         "trim",
+        "typeof",   "unixepoch",    "upper"};
 
     for (size_t i = 0; i < ArraySize(names); i++)
         if (plain_sqlite3StrICmp(function, names[i]) == 0) return true;
@@ -96,19 +97,20 @@ static bool access_may_fail(const SrcItem *view, Expr *condition)
     return access_may_fail_over(condition, view, 1);
 }
 
-static bool access_column_may_fail(const struct access_failures *search,
-                                   const Expr *column)
+static bool access_expansion_may_fail(const Walker *walker, const Expr *column)
 {
-    if (column->iColumn < 0) return false;
+    const struct access_failures *search = (const struct access_failures *)walker;
+
     for (const SrcItem *item = search->sources; item < search->sources + search->n;
          item++) {
-        if (item->iCursor != column->iTable || !item->fg.isSubquery) continue;
+        if (item->iCursor != column->iTable || !item->fg.isSubquery ||
+            column->iColumn < 0)
+            continue;
         for (const Select *arm = item->u4.pSubq->pSelect; arm; arm = arm->pPrior)
             if (access_may_fail_in(arm, arm->pEList->a[column->iColumn].pExpr))
                 return true;
     }
-    return column->y.pTab &&
-           (column->y.pTab->aCol[column->iColumn].colFlags & COLFLAG_VIRTUAL);
+    return false;
 }
 
 /* Even a constant call runs only when a row reaches it. */
@@ -118,13 +120,76 @@ static int access_find_failure(Walker *walker, Expr *expr)
     case TK_FUNCTION:
         return access_never_fails(expr->u.zToken) ? WRC_Continue : WRC_Abort;
     case TK_COLUMN:
-        return access_column_may_fail((struct access_failures *)walker, expr)
-                   ? WRC_Abort
-                   : WRC_Continue;
+        if (expr->y.pTab && expr->iColumn >= 0 &&
+            (expr->y.pTab->aCol[expr->iColumn].colFlags & COLFLAG_VIRTUAL))
+            return WRC_Abort;
+        return access_expansion_may_fail(walker, expr) ? WRC_Abort : WRC_Continue;
     case TK_CONCAT:
     case TK_RAISE: return WRC_Abort;
     default: return WRC_Continue;
     }
+}
+
+static int access_find_value(Walker *, Expr *expr)
+{
+    return expr->op == TK_COLUMN ? WRC_Abort : WRC_Continue;
+}
+
+/* A call that a stored value can make fail. Patterns and MATCH fail only by their other operand. */
+static int access_find_fragile_call(Walker *walker, Expr *expr)
+{
+    Walker columns = {.xExprCallback = access_find_value,
+                      .xSelectCallback = sqlite3SelectWalkNoop};
+
+    if (expr->op == TK_COLUMN && access_expansion_may_fail(walker, expr))
+        return WRC_Abort;
+    if (expr->op != TK_FUNCTION || access_never_fails(expr->u.zToken))
+        return WRC_Continue;
+    const bool matches = plain_sqlite3StrICmp(expr->u.zToken, "like") == 0 ||
+                         plain_sqlite3StrICmp(expr->u.zToken, "glob") == 0 ||
+                         plain_sqlite3StrICmp(expr->u.zToken, "match") == 0;
+
+    return sqlite3WalkExpr(&columns,
+                           matches && expr->x.pList ? expr->x.pList->a[0].pExpr : expr);
+}
+
+static bool access_uses_virtual_column(const SrcItem *item)
+{
+    for (int i = 0; !item->fg.isSubquery && i < item->pSTab->nCol; i++)
+        if ((item->pSTab->aCol[i].colFlags & COLFLAG_VIRTUAL) &&
+            (item->colUsed & MASKBIT(MIN(i, BMS - 1))))
+            return true;
+    return false;
+}
+
+static int access_inspect_select(Walker *walker, Select *select)
+{
+    struct access_failures calls = {{.xExprCallback = access_find_fragile_call,
+                                     .xSelectCallback = sqlite3SelectWalkNoop},
+                                    select->pSrc->a,
+                                    select->pSrc->nSrc};
+
+    for (int i = 0; i < select->pSrc->nSrc; i++) {
+        SrcItem *item = &select->pSrc->a[i];
+
+        /* The planner builds no automatic index on it, which would compute that column for all rows. */
+        if (access_uses_virtual_column(item)) item->fg.isCorrelated = 1;
+    }
+    if (select->pSrc->nSrc > 1) walker->u.n++;
+    if (select->pWhere) walker->u.n += select->pWhere->op == TK_AND ? 2 : 1;
+    walker->eCode |= sqlite3WalkExpr(&calls.walker, select->pWhere) == WRC_Abort;
+    return WRC_Continue;
+}
+
+/* Whether the user's query may change the view's plan. That could run one of the view's own
+ * conditions, and so its error, before another one has dropped the row. */
+static bool access_admit_query(const SrcItem *view)
+{
+    Walker walker = {.xExprCallback = sqlite3ExprWalkNoop,
+                     .xSelectCallback = access_inspect_select};
+
+    sqlite3WalkSelect(&walker, view->u4.pSubq->pSelect);
+    return !walker.eCode || walker.u.n < 2;
 }
 
 static int access_push_harmless(Parse *parse, Select *view, Expr *condition,
@@ -140,7 +205,8 @@ static int access_push_harmless(Parse *parse, Select *view, Expr *condition,
 static int access_push_down(Parse *parse, Select *view, Expr *condition, SrcList *sources,
                             int from)
 {
-    return access_is_barrier(parse, &sources->a[from])
-               ? access_push_harmless(parse, view, condition, sources, from)
-               : pushDownWhereTerms(parse, view, condition, sources, from);
+    if (!access_is_barrier(parse, &sources->a[from]))
+        return pushDownWhereTerms(parse, view, condition, sources, from);
+    return access_admit_query(&sources->a[from]) &&
+           access_push_harmless(parse, view, condition, sources, from);
 }

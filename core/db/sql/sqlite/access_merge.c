@@ -69,15 +69,8 @@ static bool access_any_may_fail(const Select *select, const ExprList *list)
  * compute all of a subquery, or an automatic index. */
 static bool access_is_inert(Parse *parse, const SrcItem *item)
 {
-    const Table *table = item->pSTab;
-
-    if (!item->fg.isSubquery) {
-        for (int i = 0; i < table->nCol; i++)
-            if ((table->aCol[i].colFlags & COLFLAG_VIRTUAL) &&
-                (item->colUsed & MASKBIT(MIN(i, BMS - 1))))
-                return false;
-        return !IsVirtual(table);
-    }
+    if (!item->fg.isSubquery)
+        return !IsVirtual(item->pSTab) && !access_uses_virtual_column(item);
     const Select *view = item->u4.pSubq->pSelect;
 
     if (!access_is_barrier(parse, item) || !access_is_filter(parse, view) ||
@@ -223,7 +216,7 @@ static int access_flatten(Parse *parse, Select *outer, int from, int is_aggregat
         return flattenSubquery(parse, outer, from, is_aggregate);
     for (int i = 0; i < sources->nSrc; i++)
         if (i != from && !access_is_inert(parse, &sources->a[i])) return 0;
-    if (access_may_fail(view, outer->pHaving)) return 0;
+    if (!access_admit_query(view) || access_may_fail(view, outer->pHaving)) return 0;
     if (!access_may_fail(view, outer->pWhere))
         return flattenSubquery(parse, outer, from, is_aggregate);
     return access_is_filter(parse, view->u4.pSubq->pSelect) &&
