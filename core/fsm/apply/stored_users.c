@@ -186,6 +186,11 @@ enum err stored_users_save(struct stored_users *s, struct blob **extra)
     return b ? ERR_OK : ERR_NOMEM;
 }
 
+bool stored_users_are_in(const struct blob *extra)
+{
+    return extra && extra->len > 0 && extra->data[0] == SNAPSHOT_FORMAT;
+}
+
 enum err stored_users_load(struct stored_users *s, const struct blob *extra,
                            struct blob **keys, struct why *why)
 {
@@ -193,7 +198,7 @@ enum err stored_users_load(struct stored_users *s, const struct blob *extra,
     struct buf list;
 
     buf_init(&list, 0);
-    if (!extra || extra->len == 0 || extra->data[0] != SNAPSHOT_FORMAT) {
+    if (!stored_users_are_in(extra)) {
         *keys = blob_ref((struct blob *)extra);
         return s ? stored_users_replace(s, list, 0, why) : ERR_OK;
     }

@@ -50,6 +50,7 @@ MUST_USE enum err stored_users_apply(struct stored_users *s, const struct blob *
 
 /* Put the users in front of a snapshot's idempotency keys. *extra may be NULL. ERR_NOMEM. */
 MUST_USE enum err stored_users_save(struct stored_users *s, struct blob **extra);
+bool stored_users_are_in(const struct blob *extra); /* NULL is allowed */
 /* The reverse: *keys gets a reference to the rest, or NULL. If s is NULL, the users are dropped.
  * ERR_CORRUPT, ERR_NOMEM. */
 MUST_USE enum err stored_users_load(struct stored_users *s, const struct blob *extra,

@@ -1,4 +1,5 @@
 /* SPDX-License-Identifier: MIT */
+#include "core/fsm/apply/stored_users.h"
 #include "core/node/startup/survey.h"
 
 #include <limits.h>
@@ -50,6 +51,7 @@ static void survey_snapshot(struct scan *scan, const char *dir)
     if (manifest && !snapshot_meta_of_manifest(&meta, manifest->data, manifest->len)) {
         pages_state(&state, &meta);
         scan->found.snapshot_index = meta.index;
+        scan->found.has_users = stored_users_are_in(meta.extra);
         scan->found.sqlite = db_state_sqlite(&state);
     }
     snapshot_meta_fini(&meta);

@@ -14,6 +14,7 @@ struct survey {
     uint32_t meter;  /* of a write in the tail (verdict_table.h); 0 if none has one */
     bool has_tail;   /* the log has writes after the newest snapshot, or is unreadable */
     uint32_t sqlite; /* version number of the SQLite that took it; 0 if unknown */
+    bool has_users;  /* it has stored users, or had some */
 };
 
 struct survey survey_directory(const char *dir);

@@ -6,6 +6,7 @@ import pathlib
 import signal
 import socket
 
+import limited_users
 import pytest
 import releases
 from conftest import RQLITED, SANITIZED, build_for_tests, run, wait_until
@@ -302,6 +303,20 @@ def test_a_voter_that_is_rolled_back_at_the_barrier_refuses_its_directory(cluste
         late.launch()
         wait_switched(*cluster.nodes)
     check_equal(cluster)
+
+
+@pytest.mark.exhaustive
+def test_a_node_starts_again_after_a_rollback_that_its_stored_users_prevent(cluster, previous_release, mode, tmp_path):
+    node = limited_users.start(cluster, tmp_path, {}, *mode)
+    node.execute("CREATE TABLE t AS SELECT 'kept' AS v")
+    assert node.ask("PUT", "/users/bob", {"perms": ["query"]}).status == 200
+    node.execute("DELETE FROM t WHERE 0")
+    node.stop().program = previous_release
+    assert node.launch().wait_end() == 1 and "of a later version" in node.log()
+    node.program = RQLITED
+    node.start()
+    assert node.query("SELECT v FROM t") == [["kept"]]
+    assert "bob" in [user["username"] for user in node.get("/users").json]
 
 
 @pytest.mark.exhaustive
