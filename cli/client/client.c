@@ -271,8 +271,10 @@ static int client_on_seek(void *arg, curl_off_t offset, int origin)
 {
     const struct exchange *x = arg;
 
-    /* Not for a redirect: libcurl would repeat the request without our knowing. */
-    if (x->request->tells && x->headers.len == 0) return CURL_SEEKFUNC_FAIL;
+    /* Not for a redirect: libcurl would repeat the request without our knowing. After
+     * a refusal, libcurl 8 also rewinds before the next request's first byte. */
+    if (x->request->tells && x->sent > 0 && x->headers.len == 0)
+        return CURL_SEEKFUNC_FAIL;
     return offset == 0 && origin == SEEK_SET && client_rewind_body(arg)
                ? CURL_SEEKFUNC_OK
                : CURL_SEEKFUNC_FAIL;
