@@ -11,3 +11,10 @@ int gethostname(char *name, size_t len)
     snprintf(name, len, "%s", given ? given : "");
     return 0;
 }
+
+/* With _FORTIFY_SOURCE, clang calls this instead. */
+// NOLINTNEXTLINE(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp)
+int __gethostname_chk(char *name, size_t len, size_t capacity)
+{
+    return gethostname(name, len < capacity ? len : capacity);
+}

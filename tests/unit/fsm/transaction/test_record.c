@@ -40,7 +40,7 @@ static void test_a_record_holds_every_field_of_a_statement(void **state)
                                       {"name", {DB_TEXT, {.s = {NULL, 0}}}},
                                       {"", {DB_BLOB, {.s = {blob, sizeof blob}}}},
                                       {"", {DB_NULL, {0}}}};
-    const struct db_stmt in = {"SELECT ?", 8, params, 5, true, {50001, 3}};
+    const struct db_stmt in = {"SELECT ?", 8, params, 5, true, {50001, 3}, nullptr};
     struct arena arena = {0};
     const Rqlite__Statement *s =
         recorded(&in, &(struct db_step){0}, &arena)->statements[0];
