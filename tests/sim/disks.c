@@ -292,7 +292,8 @@ void disks_hurt_now(struct host *h)
     if (h->w->calm || !applier_is_trusted(h->applier) || disks_is_hurt(h)) return;
     CHECK(dbconn_exec(h->db->w, "CREATE TABLE hurt(x); INSERT INTO hurt VALUES(1)") ==
           SQLITE_OK);
-    h->db->schema.stale = h->db->schema.reload = true;
+    h->db->schema.stale = true;
+    h->db->schema.reload = RELOAD_ALL;
     h->db->effect.hash ^= 0x5bd1e995;
     h->w->stats.hurts++;
     sim_say(h->w, 0, h, "is hurt after %" PRIu64, applier_index(h->applier));

@@ -79,7 +79,8 @@ static struct blob *entry_of(void)
 
     record_begin(&record, &q);
     for (size_t i = 0; i < STEPS; i++) {
-        const struct db_stmt s = {i % 2 ? "B" : "A", 1, PARAMS + i, 2, false, {0, 3}};
+        const struct db_stmt s = {
+            i % 2 ? "B" : "A", 1, PARAMS + i, 2, false, {0, 3}, nullptr};
         const struct db_step step = step_at(i);
 
         (void)record_add(&record, &s, &step);
