@@ -194,12 +194,12 @@ static void a_long_array_has_every_byte(void **state)
 /* A row may have ten billion bytes, which are one value many times. */
 static void a8_an_array_ends_where_its_buffer_is_full(void **state)
 {
-    static const uint8_t bytes[100];
+    static const uint8_t bytes[1 << 16]; /* more than is read for one append */
     struct buf small;
     struct json j;
 
     (void)state;
-    buf_init(&small, sizeof bytes);
+    buf_init(&small, 100);
     json_init(&j, &small, false);
     json_put_blob_array(&j, bytes, SIZE_MAX / 2);
     assert_int_equal(buf_error(&small), ERR_TOO_BIG);
