@@ -17,7 +17,7 @@ def tree(tmp_path):
     """A copy of what SQLite is built from, which has the version that is known to fit."""
     for part in ("core/db/sql", "core/base", "deploy/build"):
         shutil.copytree(os.path.join(ROOT, part), tmp_path / part)
-    (tmp_path / "s").mkdir()
+    shutil.copytree(SQLITE / "misc", tmp_path / "s/misc")
     shutil.copy(SQLITE / "sqlite3.c", tmp_path / "s")
     yield tmp_path
     shutil.rmtree(tmp_path)

@@ -11,6 +11,7 @@ import pytest
 from conftest import ROOT
 from rqlite_files import V7, V8, V10, command, field, write_log
 from test_adoption import PEER, TABLE, assert_refused
+from test_extensions import make_misc_zip
 
 
 def stored(expression):
@@ -249,10 +250,8 @@ EXTENDED = [
 @pytest.fixture(scope="module")
 def image_extensions(tmp_path_factory):
     """The flag for SQLITE_EXTENSIONS=sqlean,sqlite-vec,misc."""
-    if not os.path.isdir(f"{ROOT}/build/frozen/3.53.4/sqlite/misc"):
-        pytest.skip("needs SQLite's whole source")
     out = tmp_path_factory.mktemp("extensions")
-    subprocess.run(["bash", f"{ROOT}/deploy/docker/make-extensions", f"{ROOT}/build/frozen/3.53.4/sqlite", out], check=True)
+    make_misc_zip(out)
     subprocess.run(["bash", f"{ROOT}/deploy/docker/get-extensions", out], check=True)
     return f"-extensions-path={out}/sqlean.zip,{out}/sqlite-vec.zip,{out}/misc.zip"
 

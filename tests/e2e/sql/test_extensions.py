@@ -11,6 +11,7 @@ import zipfile
 
 import pytest
 
+import releases
 from conftest import ROOT
 from test_cluster import addr, write_peers
 from test_history import QUICK, Backup, Model
@@ -225,13 +226,16 @@ MISC = {
     "totype.so": ("tointeger('12') + (tointeger('12x') IS NULL)", 13),
     "uint.so": ("'a9' < 'a10' COLLATE uint", 1),
 }
-SQLITE = os.path.join(ROOT, "build/frozen/3.53.4/sqlite")
+
+
+def make_misc_zip(out):
+    """Build it as the image does, from the last release's SQLite."""
+    subprocess.run(["bash", f"{ROOT}/deploy/docker/make-extensions", releases.build(releases.LATEST, "sqlite"), out], check=True)
 
 
 @pytest.mark.soak
-@pytest.mark.skipif(not os.path.isdir(SQLITE + "/misc"), reason="this build has not got its SQLite from Debian's source")
 def test_those_of_the_image_give_the_same_on_three_nodes(cluster, directory):
-    subprocess.run(["bash", os.path.join(ROOT, "deploy/docker/make-extensions"), SQLITE, directory + "/opt"], check=True)
+    make_misc_zip(directory + "/opt")
     leader = cluster.start(3, *QUICK, "-extensions-path", directory + "/opt/misc.zip").leader()
     assert names(leader) == sorted(MISC)
     leader.execute("CREATE TABLE t(a)", *("INSERT INTO t VALUES(%s)" % expression for expression, _ in MISC.values()))

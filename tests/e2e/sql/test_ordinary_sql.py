@@ -13,10 +13,8 @@ CIRCULAR = ["CREATE VIRTUAL TABLE a USING fts5(x, content=b)", "CREATE VIRTUAL T
 
 @pytest.fixture(scope="module")
 def regexp(tmp_path_factory):
-    source, library = Path(ROOT, "build/frozen/3.53.4/sqlite/misc/regexp.c"), tmp_path_factory.mktemp("extension") / "regexp.so"
-    if not source.exists():
-        pytest.skip("this build has no sources of SQLite's extensions")
-    subprocess.run(["cc", "-shared", "-fPIC", "-I", source.parent.parent, "-o", library, source], check=True)
+    source, library = Path(ROOT, "build/sqlite/misc/regexp.c"), tmp_path_factory.mktemp("extension") / "regexp.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
     return str(library)
 
 
