@@ -76,11 +76,15 @@ def test_one_upgraded_node_of_v1_0_0_names_the_remedy_which_loses_nothing(addres
 
 
 @pytest.mark.soak
-def test_a_node_of_v1_0_0_cannot_join(node, make_node):
+@pytest.mark.parametrize("flags, refusal", [
+    ([], "node 2 has SQLite 3.53.4, .*Run the newest release on all nodes"),
+    (["-keep-sqlite"], f"node 2 runs [^,]*v1.0.0[^,]*, which is too old.*{REMEDY}")], ids=["switched", "keep-sqlite"])
+def test_a_node_of_v1_0_0_cannot_join(node, make_node, flags, refusal):
     old = make_node("2")
     old.program = released_binary(FOURTH)
-    assert old.launch("-join", f"127.0.0.1:{node.start().raft}", "-join-attempts=1").wait_end() == 1
-    assert is_refusal(old.log(), old.id, "v1.0.0") and is_refusal(node.wait_log("which is too old"), old.id, "v1.0.0")
+    assert old.launch("-join", f"127.0.0.1:{node.start(*flags).raft}", "-join-attempts=1").wait_end() == 1
+    assert re.search(refusal, old.log())
+    wait_until(lambda: re.search(refusal, node.log()), "the refusal in the member's log")
     assert list(node.get("/nodes?nonvoters").json) == [node.id] and rules(node)["in_use"] == rules(node)["newest"]
 
 
