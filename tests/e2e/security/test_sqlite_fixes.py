@@ -70,7 +70,7 @@ def test_an_rtree_node_that_gets_no_number_is_not_used_after_it_is_freed(memchec
     assert memcheck("CREATE VIRTUAL TABLE r USING rtree(id, low, high)",
                     "CREATE TRIGGER g BEFORE INSERT ON r_node WHEN NEW.nodeno < 0 BEGIN SELECT RAISE(IGNORE); END",
                     NUMBERS % 51 + "INSERT INTO r SELECT 51 - i, i, i FROM n", "INSERT INTO r VALUES(100, 1, 2)",
-                    "SELECT count(*) FROM r") == ["end 267 1 database disk image is malformed"]
+                    "SELECT count(*) FROM r") == ["end 267 1 database disk image is malformed", "51"]
 
 
 @pytest.mark.soak
