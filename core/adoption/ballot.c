@@ -55,6 +55,7 @@ static struct blob *ballot_to_message(Adoption__Ballot *m, const struct ballot *
     m->rank = b->rank;
     m->prepared = b->prepared;
     m->cluster_id = b->cluster_id;
+    m->sqlite = b->sqlite;
     m->has_leader = b->has_leader;
     if (b->secret) m->secret = (ProtobufCBinaryData){b->secret->len, b->secret->data};
     if (members && b->members.n)
@@ -85,6 +86,7 @@ static enum err ballot_from_message(struct ballot *out, const Adoption__Ballot *
                            .needs_operator = m->needs_operator,
                            .prepared = m->prepared,
                            .cluster_id = m->cluster_id,
+                           .sqlite = m->sqlite,
                            .has_leader = m->has_leader};
     snprintf(out->id, sizeof out->id, "%s", m->id);
     snprintf(out->vote, sizeof out->vote, "%s", m->vote);

@@ -35,6 +35,7 @@ struct ballot {
 
     /* Once it runs with the adopted data. */
     uint64_t cluster_id; /* 0 until then */
+    uint32_t sqlite;     /* its version number; 0 = VARIANT_FIRST_PIN */
     bool has_leader;
     struct blob *secret; /* owned; sealed for an awaited caller with a proof, or NULL */
 };

@@ -25,7 +25,7 @@ struct server;
  * server's; an adopted directory sets its storage mode unless the command line does. */
 MUST_USE enum err adoption_run(struct server *s, struct options *opt, struct why *why);
 
-/* Whether an adoption was interrupted after its fence. */
+/* Whether an adoption was interrupted after its fence, or still awaits the result of its vote. */
 bool adoption_is_unfinished(const char *dir);
 
 /* Before the gateway starts: adds the adoption's state to its responses, if there is any. */

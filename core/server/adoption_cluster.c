@@ -22,11 +22,14 @@
 #include "core/base/rand.h"
 #include "core/cluster/membership/membership.h"
 #include "core/cluster/router/router.h"
+#include "core/db/engine/db.h"
+#include "core/db/engine/variant.h"
 #include "core/net/auth/auth.h"
 #include "core/net/auth/join_keys.h"
 #include "core/node/runtime/node.h"
 #include "core/node/standing/standing.h"
 #include "core/node/startup/belong.h"
+#include "core/node/startup/engine_file.h"
 #include "core/node/startup/identity.h"
 #include "core/node/startup/keyring.h"
 #include "core/node/startup/role.h"
@@ -133,6 +136,15 @@ static enum err adoption_keep_role(const struct options *opt, const char *dir,
                      io_real(), dir, why);
 }
 
+/* The vote may have begun under another release. A node without data can run either program. */
+static enum err adoption_take_sqlite(const struct election *el, struct why *why)
+{
+    struct engine_file f = {.sqlite = VARIANT_FIRST_PIN};
+
+    if (el->peer.sqlite) variant_name(f.sqlite, el->peer.sqlite);
+    return engine_file_save(&f, io_real(), el->server->opt->data_dir, why);
+}
+
 static enum err adoption_follow(struct election *el, struct why *why)
 {
     const struct options *opt = el->server->opt;
@@ -150,6 +162,7 @@ static enum err adoption_follow(struct election *el, struct why *why)
                 el->peer.id);
     enum err e = *el->own.vote ? ERR_OK : adoption_cast(el, why);
 
+    if (!e) e = adoption_take_sqlite(el, why);
     if (!e && listed && !listed->voter)
         e = identity_save(io, opt->data_dir, READ_ONLY, 1, why);
     if (!e && listed) e = adoption_keep_role(opt, opt->data_dir, listed->voter, why);
@@ -337,6 +350,7 @@ static void adoption_on_late_member(struct net_call *call,
     if (!exchange_accept(&s->adoption->exchange, call, &caller)) return;
     node_progress(s->node, &mine);
     struct ballot b = {.cluster_id = mine.cluster_id,
+                       .sqlite = db_sqlite_number(),
                        .has_leader = state_has_leader(node_state(s->node))};
 
     snprintf(b.id, sizeof b.id, "%s", s->dir.node_id);

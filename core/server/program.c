@@ -58,7 +58,7 @@ static enum err program_sample_zone(struct options *opt, struct zone *zone,
     return e;
 }
 
-/* An adoption that an earlier release has begun is completed first, since it only renames files. */
+/* An adoption that an earlier release has begun is completed first, since it runs no more SQL. */
 static bool program_declines(const struct options *opt,
                              const struct program_caller *caller)
 {

@@ -24,7 +24,7 @@ def assert_reverted(nodes, expected):
         assert revert(node).returncode == 0 and checksums(node) == expected["files"][node.id]
 
 
-@pytest.mark.soak("*-finished", "*-vote", "6291d62c-interrupted", "86b68da1-interrupted", "64a59647-interrupted")
+@pytest.mark.soak("*-finished", "a70785c4-vote", "6291d62c-*", "86b68da1-*", "64a59647-*")
 def test_it_continues_with_the_same_rows(cluster, expected):
     for _ in range(2):
         assert_serve(expected, *cluster.nodes)
