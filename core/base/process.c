@@ -152,6 +152,11 @@ void process_trim_memory(void)
     pthread_mutex_unlock(&lock);
 }
 
+uint64_t process_heap_unused(void)
+{
+    return mallinfo2().fordblks;
+}
+
 unsigned process_visible_cores(void)
 {
     cpu_set_t sets[8]; /* one holds 1,024 CPUs, and the call fails on a host with more */

@@ -55,5 +55,7 @@ uint64_t process_memory(void);
 uint64_t process_address_space(void);
 /* What it could take now, and of how much in all: whichever of these is the nearest. */
 uint64_t process_memory_left(uint64_t *all);
+/* Free bytes inside malloc's heaps, which still count towards ulimit -v. As slow as a trim. */
+uint64_t process_heap_unused(void);
 
 #endif

@@ -253,7 +253,19 @@ static bool space_database_is_below(const struct space *s)
 
     return left != UINT64_MAX &&
            (left < least / 4 ||
-            space_is_below(s->database.low, left + s->database.unused, least));
+            space_is_below(s->database.low, left + s->database.unused + s->database.heap,
+                           least));
+}
+
+/* A request that has caused a shortage under ulimit -v may never return the addresses that it
+ * frees. They cannot hold the database, so they count only towards the margin for resuming. */
+static uint64_t space_heap_margin(const struct space *s, uint64_t all_bytes)
+{
+    if (!s->database.low || s->database.path || all_bytes != process_address_space())
+        return 0;
+    const uint64_t unused = process_heap_unused();
+
+    return MIN(unused, s->database.least / 4);
 }
 
 /* Has the file used up the margin of the latest measurement? On a small disk, the writes
@@ -280,6 +292,7 @@ bool space_database_low(struct space *s, uint64_t now_ms, bool *changed)
     s->database.left = left;
     s->database.measured_bytes = s->database.bytes;
     s->database.least = s->database.path ? space_low_bytes(all) : space_low_memory(all);
+    s->database.heap = space_heap_margin(s, all);
     s->database.low = space_database_is_below(s);
     *changed = s->database.low != was;
     ms = left > s->database.least ? (left - s->database.least) >> 20 : 0;

@@ -54,6 +54,7 @@ struct space {
         uint64_t wal_bytes, wal_growth; /* db_measure_wal(); the owner's to set */
         uint64_t left;                  /* to take; UINT64_MAX: not known */
         uint64_t least;                 /* less is low */
+        uint64_t heap;                  /* free there, and counted while it is low */
         uint64_t free;                  /* on its disk, however large a file may be */
         bool beside;                    /* it is on the disk of dir */
         bool low;

@@ -7,12 +7,14 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
 
+#include "core/base/process.h"
 #include "core/node/repair/space.h"
 
 #define MB (UINT64_C(1) << 20)
@@ -158,6 +160,41 @@ static void what_is_unused_inside_the_database_is_room(void **state)
     limit_files(RLIM_INFINITY);
 }
 
+static void addresses_that_the_heap_keeps_do_not_prolong_a_shortage(void **state)
+{
+    enum { BLOCKS_MAX = 4096, BLOCK_BYTES = 64 << 10, MAPPED_BYTES = 4 << 20 };
+    static void *blocks[BLOCKS_MAX];
+    struct process_figures figures;
+    struct rlimit before;
+    struct space s;
+    uint64_t now = 0;
+    size_t n = 0;
+    bool changed;
+
+    (void)state;
+#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
+    skip(); /* they replace malloc() */
+#endif
+    void *mapped =
+        mmap(nullptr, MAPPED_BYTES, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+
+    process_figures(&figures);
+    assert_int_equal(getrlimit(RLIMIT_AS, &before), 0);
+    const struct rlimit limit = {figures.virtual_bytes + 200 * MB, before.rlim_max};
+
+    assert_int_equal(setrlimit(RLIMIT_AS, &limit), 0);
+    space_init(&s, ".", nullptr);
+    while (n < BLOCKS_MAX && !space_database_low(&s, now += SPACE_LOOK_MS, &changed))
+        blocks[n++] = malloc(BLOCK_BYTES);
+    for (size_t i = 0; i + 1 < n; i++) free(blocks[i]); /* the last one pins the heap */
+    assert_true(space_database_low(&s, now += SPACE_LOOK_MS, &changed));
+    assert_int_equal(munmap(mapped, MAPPED_BYTES), 0);
+    assert_false(space_database_low(&s, now += SPACE_LOOK_MS, &changed));
+    assert_false(space_database_low(&s, now + SPACE_LOOK_MS, &changed));
+    free(blocks[n - 1]);
+    assert_int_equal(setrlimit(RLIMIT_AS, &before), 0);
+}
+
 /* Fast writes must not pass the threshold while the previous measurement is cached. */
 static void growth_beyond_the_margin_is_measured_at_once(void **state)
 {
@@ -232,6 +269,7 @@ int main(void)
         cmocka_unit_test(only_a_large_reserve_shrinks_on_an_ample_disk),
         cmocka_unit_test(what_the_next_snapshot_needs_is_set_aside),
         cmocka_unit_test(what_is_unused_inside_the_database_is_room),
+        cmocka_unit_test(addresses_that_the_heap_keeps_do_not_prolong_a_shortage),
         cmocka_unit_test(growth_beyond_the_margin_is_measured_at_once),
         cmocka_unit_test(an_entry_may_add_a_quarter_of_what_is_free),
         cmocka_unit_test(the_wal_is_more_urgent_the_less_is_free),
