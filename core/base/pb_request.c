@@ -95,7 +95,7 @@ static void *pb_decode(const ProtobufCMessageDescriptor *type, const uint8_t *p,
     struct pb_field f, ahead;
 
     if (!m) return NULL;
-    type->message_init((ProtobufCMessage *)m);
+    protobuf_c_message_init(type, m);
     for (uint64_t seen = 1; p != end;) { /* a bit for each field number; 0 is none */
         if (!pb_next(&f, &p, end)) return NULL;
         const uint64_t id = f.tag >> 3;
