@@ -18,9 +18,11 @@ from test_released_data import check_survives_restarts, open_fixture
 def servers(tmp_path_factory):
     directory = tmp_path_factory.mktemp("arm64")
     top = unpack("linux-arm64", directory / "unpacked")
+    script, library = directory / "rqlited", directory / "emulated_self.so"
+    subprocess.run(["aarch64-linux-gnu-gcc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("emulated_self.c")], check=True)
     return {"amd64": Root(tmp_path_factory.mktemp("amd64"), with_libraries=False).server,
-            "arm64": write_script(directory / "rqlited", "qemu-aarch64-static", "-L", sysroot("arm64"), "-E", "LD_LIBRARY_PATH=/lib64",
-                                  top / "bin/rqlited")}
+            "arm64": write_script(script, "qemu-aarch64-static", "-L", sysroot("arm64"), "-E", "LD_LIBRARY_PATH=/lib64",
+                                  "-E", f"LD_PRELOAD={library}", "-E", f"EMULATED_SELF={script}", top / "bin/rqlited")}
 
 
 @pytest.fixture(autouse=True)
