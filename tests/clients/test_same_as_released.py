@@ -5,6 +5,7 @@ SEED is the first seed, and ROUNDS the number of programs. The fixed programs of
 """
 import itertools
 import json
+import operator
 import os
 import random
 import re
@@ -136,6 +137,8 @@ CORRECTED_RESULTS = [
      lambda old, new: new == "[]" and re.fullmatch(r"\[(\(0, '(last_insert_id|rows_affected)', '\d+'\)(, )?)+\]", old),
      "over gRPC too, a statement that changes no row has no counters"),
     (r"^/debug/vars\.cmdline", "(missing)", "flags can hold secrets"),
+    (r"^'\.mode csv\\nSELECT c0", lambda old, new: new == old.replace(r"\n,,,\n", r'\n,,,""\n'), ".import skips a row of bare separators"),
+    (r"^'\.mode csv\\n\.import rows", r"(0, b'2 rows imported\n', b'')", "spaces around a value cause no warning"),
 ]
 ORDINARY_CLIENTS = {
     **{module: partial(ordinary_clients.python, module) for module in ("rqlited", "rqlite_tx", "grpc")},
@@ -178,7 +181,7 @@ def assert_same(released, candidate, setup="this server"):
         if new in (old, reworded(old)):
             continue
         if not any(re.search(pattern, label) and (result(old, new) if callable(result) else new == result) for pattern, result, _ in CORRECTED_RESULTS):
-            start = max(0, len(os.path.commonprefix([old, new])) - 80)
+            start = max(0, sum(itertools.takewhile(bool, map(operator.eq, old, new))) - 80)
             differences.append(f"{label} (#{occurrence})\n  release:   {old[start:start + 240]!r}\n  candidate: {new[start:start + 240]!r}")
     if differences:
         pytest.fail("\n".join([f"{len(differences)} of {len(released)} results differ with {setup}", *differences[:10]]), pytrace=False)
