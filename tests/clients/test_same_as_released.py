@@ -181,7 +181,7 @@ def assert_same(released, candidate, setup="this server"):
         if new in (old, reworded(old)):
             continue
         if not any(re.search(pattern, label) and (result(old, new) if callable(result) else new == result) for pattern, result, _ in CORRECTED_RESULTS):
-            start = max(0, sum(itertools.takewhile(bool, map(operator.eq, old, new))) - 80)
+            start = max(0, sum(itertools.takewhile(bool, map(operator.eq, old, new, strict=False))) - 80)
             differences.append(f"{label} (#{occurrence})\n  release:   {old[start:start + 240]!r}\n  candidate: {new[start:start + 240]!r}")
     if differences:
         pytest.fail("\n".join([f"{len(differences)} of {len(released)} results differ with {setup}", *differences[:10]]), pytrace=False)
