@@ -335,6 +335,8 @@ def wait_content_check(cluster):
     wait_until(lambda: any(pathlib.Path(n.in_data("content-checked")).exists() for n in cluster.nodes), "the content check")
     wait_switched(*cluster.nodes)
     wait_equal_hashes(cluster)
+    for node in cluster.nodes:
+        node.wait_ready()  # a repair can follow the switch, and restores the hash just before it ends
 
 
 def main():
