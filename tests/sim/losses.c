@@ -254,6 +254,8 @@ void losses_give_up(struct sim *w)
 void losses_heard(struct host *h, const struct host *from, const struct raft_message *m)
 {
     if (h->hears_only != from->number || m->type != RAFT_MSG_APPEND) return;
+    /* A leader of an earlier term proves only the loss of a committed entry. */
+    if (m->term < raft_term(h->raft) && m->last_index > m->commit) return;
     h->hears_only = 0;
     if (h->up && raft_same_directory(m->listed, h->directory) &&
         m->last_index > raft_commit(h->raft) &&

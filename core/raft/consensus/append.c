@@ -50,8 +50,27 @@ static struct raft_message *append_reply(struct raft *r, struct raft_outbox *box
     return reply;
 }
 
+/* The leader knows what this very directory has told it to hold, durably and in its
+ * term.  Nothing but an old copy of the disk can lack that. */
+static bool append_notice_forgotten(struct raft *r, const struct raft_message *m)
+{
+    if (r->o.directory == 0 || !raft_same_directory(m->listed, r->o.directory))
+        return false;
+    if (raft_owes(r)) return false; /* forgotten, but not that it was there */
+    if (m->last_index <= r->commit || raft_mutated(RAFT_MUT_FORGETFUL) ||
+        entries_term(&r->log, m->last_index) == m->last_term)
+        return false;
+    trace(r, TRACE_FORGOTTEN, m->from, m->last_index, r->log.last);
+    r->fx->forgotten = true;
+    return true;
+}
+
 void append_refuse_stale(struct raft *r, const struct raft_message *m)
 {
+    /* An old copy may have forsaken votes, and so be in a later term than its leader. Only a
+     * committed entry proves the loss, since a later leader may have replaced any other. */
+    if (m->last_index <= m->commit && append_notice_forgotten(r, m)) return;
+
     struct raft_message *reply = append_reply(r, &r->now, m, false);
 
     if (reply) reply->read = 0; /* our term deposes the sender, it confirms nothing */
@@ -144,17 +163,6 @@ static void append_entries(struct raft *r, const struct raft_message *m)
     }
 }
 
-/* The leader knows what this very directory has told it to hold, durably and in this
- * term.  Nothing but an old copy of the disk can lack that. */
-static bool append_forgotten(const struct raft *r, const struct raft_message *m)
-{
-    if (r->o.directory == 0 || !raft_same_directory(m->listed, r->o.directory))
-        return false;
-    if (raft_owes(r)) return false; /* forgotten, but not that it was there */
-    return m->last_index > r->commit &&
-           entries_term(&r->log, m->last_index) != m->last_term;
-}
-
 /* The term of what the leader has where our commit index is; 0: the message does not show
  * it. */
 static uint64_t append_term_at_commit(const struct raft *r, const struct raft_message *m)
@@ -233,11 +241,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     if (append_shuns(r, m)) return;
     election_on_leader(r, m);
     r->needed_from = m->needed_from;
-    if (append_forgotten(r, m) && !raft_mutated(RAFT_MUT_FORGETFUL)) {
-        trace(r, TRACE_FORGOTTEN, m->from, m->last_index, r->log.last);
-        r->fx->forgotten = true;
-        return;
-    }
+    if (append_notice_forgotten(r, m)) return;
     r->heard_origin = m->origin;
     append_note_commit(r, m);
     if (!member_of_other_origin(r, m->origin))

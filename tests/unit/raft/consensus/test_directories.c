@@ -462,6 +462,29 @@ static void a5_who_lacks_what_it_promised_notices(void **state)
     machine_close(&m);
 }
 
+static void a5_a_leader_of_an_earlier_term_proves_a_committed_entry_lost(void **state)
+{
+    struct raft_message later = message(RAFT_MSG_APPEND, "c", "a", 1002);
+    struct raft_message earlier = message(RAFT_MSG_APPEND, "b", "a", 2);
+    struct machine m;
+
+    (void)state;
+    follow(&m);
+    machine_receive(&m, &later);
+    earlier.listed = A;
+    earlier.last_index = 4;
+    earlier.last_term = 2;
+    earlier.commit = 3;
+    assert_false(machine_receive(&m, &earlier)->forgotten);
+    assert_int_equal(sent_now(&m, RAFT_MSG_APPEND_REPLY, "b")->term, 1002);
+    earlier.commit = 4;
+    assert_true(machine_receive(&m, &earlier)->forgotten);
+    assert_null(sent_now(&m, RAFT_MSG_APPEND_REPLY, "b"));
+    earlier.last_index = 3;
+    assert_false(machine_receive(&m, &earlier)->forgotten);
+    machine_close(&m);
+}
+
 /* Its own configuration is from before it was replaced, and it gets no newer one. */
 static void a5_whose_former_disk_is_back_learns_that_it_was_replaced(void **state)
 {
@@ -555,6 +578,7 @@ int main(void)
         cmocka_unit_test(a5_the_leader_lists_the_directories_of_an_older_version),
         cmocka_unit_test(a5_a_leader_says_what_it_was_promised),
         cmocka_unit_test(a5_who_lacks_what_it_promised_notices),
+        cmocka_unit_test(a5_a_leader_of_an_earlier_term_proves_a_committed_entry_lost),
         cmocka_unit_test(a5_whose_former_disk_is_back_learns_that_it_was_replaced),
         cmocka_unit_test(a5_an_unproven_vote_elects_only_with_all_others),
         cmocka_unit_test(a5_a_copy_from_before_the_bootstrap_stays_unproven),
