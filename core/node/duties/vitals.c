@@ -37,8 +37,8 @@ struct vitals {
     struct vitals_member { /* by position in that configuration */
         uint64_t sent_ms, unavailable_since_ms, split_until_ms;
         int64_t expiry_unix;
-        uint64_t lag_quiet_ms; /* no warning before then */
-        bool lag_logged;
+        uint64_t lag_quiet_ms; /* no warning before then, unless its disk fills */
+        bool lag_logged, lagged_full;
         uint64_t other_users_since_ms; /* 0 = its file is like the leader's */
         bool has_other_users;          /* for USERS_FILE_MS */
     } members[RAFT_MEMBERS_MAX];
@@ -215,17 +215,18 @@ static unsigned vitals_assess_lag(struct vitals *v, struct vitals_member *known,
     const struct raft_fitness *its = peer ? &peer->fitness : raft_fitness(v->o.raft);
     const char *id = peer ? peer->id : v->o.node->id;
     const bool lags = vitals_lags(v, its);
+    const bool is_full = lags && (vitals_availability(v, peer) & VITALS_FULL);
 
-    if (lags && now_ms >= known->lag_quiet_ms) {
+    if (lags && (now_ms >= known->lag_quiet_ms || (is_full && !known->lagged_full))) {
         known->lag_quiet_ms = now_ms + LAG_LOG_MS;
         known->lag_logged = true;
+        known->lagged_full = is_full;
         logger_warn(
             v->o.node->logger, "store",
             "node %s lags in applying writes, and needs about %.1f s to catch up; "
             "%s",
             id, its->backlog_ms / 1e3,
-            vitals_availability(v, peer) & VITALS_FULL ? "its disk is full"
-                                                       : "check its CPU and disk");
+            is_full ? "its disk is full" : "check its CPU and disk");
     } else if (known->lag_logged && !its->backlog_ms) {
         known->lag_logged = false;
         logger_info(v->o.node->logger, "store", "node %s has applied its backlog", id);

@@ -7,6 +7,8 @@ from conftest import wait_until
 from json_connection import Connection
 from recovery import health, metric, wait_health
 from test_entries_that_end_nodes import Boom
+from test_full_disks import small_disk  # noqa: F401 (a fixture)
+from test_space_returns import leave_free
 
 
 @pytest.fixture
@@ -46,6 +48,21 @@ def test_a_lagging_voter_is_reported_and_hands_leadership_on(cluster, brake):
     slow.wait_log("to apply its backlog, and another voter is up to date: transferring leadership")
     brake.disarm()
     wait_health(cluster.nodes, lagging_voters=[])
+
+
+@pytest.fixture
+def own_disks(cluster, small_disk, monkeypatch):  # noqa: F811
+    make_node = cluster.make_node
+    monkeypatch.setattr(cluster, "make_node", lambda node_id: small_disk(make_node(node_id)))
+
+
+@pytest.mark.exhaustive
+def test_a_full_disk_is_reported_at_once_although_the_voter_already_lags(cluster, own_disks, brake):
+    leader, slow, _ = cluster.nodes
+    leader.wait_log("to catch up; check its CPU and disk")
+    leave_free(slow, 1 << 20)
+    wait_until(lambda: "to catch up; its disk is full" in leader.log(), "the new cause", timeout=45)  # a repeated warning takes 60 s
+    brake.disarm()
 
 
 @pytest.mark.exhaustive

@@ -238,5 +238,4 @@ def test_a_node_that_has_stopped_applying_refuses_a_snapshot_and_names_the_reade
         wait_until(lambda: leader.execute(UPDATE) and "nothing more is written to the database" in full.log(), "a full disk")
         response = full.post("/snapshot")
         assert response.status == 507 and "a reader in another program keeps" in response.text
-        wait_until(lambda: leader.execute(UPDATE) and "node 3 lags" in leader.log(), "the leader's report")
-        assert "to catch up; its disk is full" in leader.log()
+        wait_until(lambda: leader.execute(UPDATE) and "to catch up; its disk is full" in leader.log(), "the leader's report")
