@@ -42,7 +42,11 @@ def is_in_arrival_order(step, outcome):
 # Intended differences: the release, a test of the step and its new outcome, and the reason.
 CORRECTIONS = []
 # Parts of the latest release's errors that are now worded differently. The beginnings, which programs match, are not among them.
-REWORDED = {}
+REWORDED = {
+    # A script stops at a lost transaction, so it cannot say ROLLBACK.
+    "is done, and nothing is run until you say ROLLBACK": "was done, because of the error before",
+    " ERR! the transaction was rolled back, as there was no COMMIT": "",
+}
 
 
 def reworded(text):
