@@ -36,6 +36,8 @@ WARN     += $(if $(IS_CLANG),-Wno-missing-field-initializers)
 takes     = $(shell $(CC) -Werror $(1) -c -x c -o /dev/null /dev/null 2>/dev/null && echo '$(1)')
 HARDENING := -fstack-protector-strong $(call takes,-fstack-clash-protection) $(call takes,-fcf-protection) -fPIE \
              $(if $(findstring _FORTIFY_SOURCE,$(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3)
+# Since GCC 15, {0} clears only a union's first member. protobuf-c's generated code needs all of it cleared.
+WHOLE_UNIONS := $(call takes,-fzero-init-padding-bits=unions)
 OPT_release := -O2 $(HARDENING)
 # Not every toolchain defaults to a build ID, by which debuggers find symbols, or to RUNPATH, which yields to LD_LIBRARY_PATH.
 LINK_release := -Wl,-z,relro -Wl,-z,now -Wl,--build-id -Wl,--enable-new-dtags
@@ -52,7 +54,7 @@ OPT_cross   := $(OPT_release)
 LINK_cross  := $(LINK_release)
 # See deploy/build/sqlite.mk.
 SQLITE_LIB = $(or $(SQLITE_OUT),build/sqlite)/libsqlite3.a
-FLAGS    := -std=c23 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(OPT_$(VARIANT)) \
+FLAGS    := -std=c23 -D_GNU_SOURCE -g -fno-omit-frame-pointer -pthread $(WHOLE_UNIONS) $(OPT_$(VARIANT)) \
             -I. -I$(GEN) -I$(GEN)/llhttp -Ibuild/sqlite $(EXTRA_FLAGS)
 REQUIRED_PC := libprotobuf-c libevent libnghttp2 libcurl jansson libssl libcrypto zlib libzstd libarchive libpcre2-8
 LIBS_PC     = $(filter-out $(ABSENT_PC),$(REQUIRED_PC) libedit sqlite3 $(LLHTTP_PC))

@@ -25,7 +25,8 @@ endef
 $(foreach version,$(FROZEN_ALL),$(eval $(call FROZEN_RULES,$(version))))
 
 $(FROZEN_OUT)/%/program.o: deploy/build/build-frozen deploy/build/frozen-object.mk
-	$(FROZEN_JOBS)@$(foreach name,CC AR CFLAGS EXTRA_FLAGS LLHTTP_H PROTOC_C,$(name)=$(call quoted,$($(name)))) \
+	$(FROZEN_JOBS)@$(foreach name,CC AR CFLAGS LLHTTP_H PROTOC_C,$(name)=$(call quoted,$($(name)))) \
+	    EXTRA_FLAGS=$(call quoted,$(WHOLE_UNIONS) $(EXTRA_FLAGS)) \
 	    LLHTTP_SRC=$(call quoted,$(if $(LLHTTP_LIB),,$(LLHTTP_SRC))) LIBRARIES='$(REQUIRED_PC) $(LLHTTP_PC)' \
 	    bash deploy/build/build-frozen $* $@ $(SQLITE_SRC)
 

@@ -126,6 +126,17 @@ static void test_requests_decode_as_in_the_library(void **state)
     assert_in_range(valid, MESSAGES / 2, MESSAGES * 9 / 10);
 }
 
+/* The library reads this pointer before it sets it, and merges or frees by what it finds. */
+static void test_a_new_message_has_all_of_its_oneof_cleared(void **state)
+{
+    Rqlite__Value value;
+
+    (void)state;
+    memset(&value, 0xff, sizeof value);
+    rqlite__value__init(&value);
+    assert_null(value.text.data);
+}
+
 /* A retry is recognised by these bytes, also at a node of another release. */
 static void test_statements_pack_as_in_the_library(void **state)
 {
@@ -188,6 +199,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_requests_decode_as_in_the_library),
+        cmocka_unit_test(test_a_new_message_has_all_of_its_oneof_cleared),
         cmocka_unit_test(test_statements_pack_as_in_the_library),
         cmocka_unit_test(test_states_encode_as_in_the_library),
     };
