@@ -183,7 +183,8 @@ static void an_answer_streams_in_order_and_in_full(void **state)
     (void)state;
     open_served(&w, NULL, NULL);
     start_backup(&w, 2000, &got); /* 125 MB */
-    WAIT(&w, got.done);
+    for (size_t seen = 0; !got.done; seen = got.messages)
+        WAIT(&w, got.done || got.messages > seen);
     assert_int_equal(got.why.code, ERR_OK);
     assert_int_equal(got.messages, 2000);
     assert_in_range(got.bytes, 2000UL * CHUNK, 2000UL * (CHUNK + 16));

@@ -23,7 +23,7 @@
 struct job {
     struct reader_job job;
     atomic_bool *go; /* waits for it; NULL = quick */
-    atomic_bool done, refused;
+    atomic_bool begun, done, refused;
     const char *why; /* it was refused */
     bool had_connection, had_old_schema;
 };
@@ -32,6 +32,7 @@ static void run(struct reader_job *j, struct db_reader *r)
 {
     struct job *x = LIST_ITEM(j, struct job, job);
 
+    atomic_store(&x->begun, true);
     while (x->go && !atomic_load(x->go) && !(atomic_load(j->in_the_way) & 1)) usleep(200);
     x->had_connection = r != NULL;
     x->had_old_schema = db_reader_is_old(r);
@@ -47,10 +48,15 @@ static void refuse(struct reader_job *j, const char *why)
     atomic_store(&x->done, true);
 }
 
-static bool ends(struct job *x) /* within a time that is long for it */
+static bool is_set_soon(atomic_bool *flag) /* within a time that is long for it */
 {
-    for (int i = 0; i < 20000 && !atomic_load(&x->done); i++) usleep(200);
-    return atomic_load(&x->done);
+    for (int i = 0; i < 20000 && !atomic_load(flag); i++) usleep(200);
+    return atomic_load(flag);
+}
+
+static bool ends(struct job *x)
+{
+    return is_set_soon(&x->done);
 }
 
 static struct db *open_db(void)
@@ -208,13 +214,21 @@ static void a8_reads_that_run_long_make_room(void **state)
 {
     struct db *d = open_db();
     struct readers *r = NULL;
-    atomic_bool go = false;
-    struct job slow[4], quick[2];
+    atomic_bool go = false, all_started = false;
+    struct job starter[4], slow[4], quick[2];
     int ended = 0;
 
     (void)state;
-    assert_int_equal(start(&r, d, 1, 4), ERR_OK);
-    for (int i = 0; i < 4; i++) submit(r, &slow[i], &go);
+    assert_int_equal(start(&r, d, 4, 4), ERR_OK);
+    /* A read that waited for a thread to start would end another, too. These cannot be ended. */
+    for (int i = 0; i < 4; i++) submit_as(r, &starter[i], READER_FILE, &all_started);
+    for (int i = 0; i < 4; i++) assert_true(is_set_soon(&starter[i].begun));
+    atomic_store(&all_started, true);
+    for (int i = 0; i < 4; i++) assert_true(ends(&starter[i]));
+    for (int i = 0; i < 4; i++) {
+        submit(r, &slow[i], &go);
+        assert_true(is_set_soon(&slow[i].begun));
+    }
     for (int i = 0; i < 2; i++) submit(r, &quick[i], NULL);
     for (int i = 0; i < 2; i++)
         assert_true(ends(&quick[i]) && !atomic_load(&quick[i].refused));
